@@ -82,6 +82,7 @@ func (s *Server) buildServers() error {
 	)
 	s.grpc = grpc.NewServer(append(slices.Concat(s.node.ServerOptions(), connected),
 		grpc.Creds(rpc.Secured()),
+		grpc.ChainUnaryInterceptor(s.recordRefusedNodes),
 		grpc.MaxConcurrentStreams(maxForwardedCalls), grpc.MaxRecvMsgSize(maxForwardedRequestBytes),
 		// Use a small read buffer. A node has thousands of connected clients, and gRPC's default of 32 KB
 		// per connection would take most of its memory. Write buffers are shared.

@@ -64,6 +64,7 @@ func (s *Server) initPublisher(keyring *pki.Keyring) error {
 		Logger:          s.cfg.Logger.With("component", "publish", "node", s.cfg.ID),
 		Registerer:      s.cfg.Registerer,
 	})
+	s.splitter.OnFailure = s.recordFailedHandshake
 	return err
 }
 

@@ -68,6 +68,8 @@ type BarrierConfig struct {
 // acknowledged, and lets callers wait until all places serve a given version.
 type Barrier struct {
 	cfg BarrierConfig
+	// refusals is in use on every node, and survives elections.
+	refusals refusalLog
 
 	mu      sync.Mutex
 	leading bool
@@ -94,6 +96,8 @@ type placeState struct {
 	cleanIndex  uint64
 	rejections  []*syncv1.Rejection
 	lastContact time.Time
+	// connectedAt is when the place last connected, as far as this leader knows.
+	connectedAt time.Time
 	// node is the control-plane node that this edge or DNS server is connected to, or "".
 	node     string
 	degraded string
@@ -209,6 +213,9 @@ func (b *Barrier) mergeReports(election uint64, node string, reports []*clusterv
 			s.goalAt, s.goal = now, newest
 		}
 		if r.GetConnected() {
+			if s.node != node {
+				s.connectedAt = contact
+			}
 			s.node = node
 		} else if s.node == node {
 			s.node = ""
@@ -285,6 +292,7 @@ func (b *Barrier) ReportPlaces(stream clusterv1.Peer_ReportPlacesServer) error {
 			return err
 		}
 		node = req.GetNode()
+		b.refusals.add(b.cfg.Sched.Now(), req.GetRefused()...)
 		index, err := b.recordReportsAndReadIndex(stream.Context(), election, node, req.GetReports())
 		if err != nil {
 			return status.Errorf(codes.Unavailable, "process a report: %v", err)
@@ -319,6 +327,17 @@ func (b *Barrier) stateOfPlace(p *statev1.Place) *placeState {
 // describePlace returns the status of an edge, name server or resolver for the admin API. The status degraded
 // means that it has a problem that needs attention, but still serves and should stay in service.
 func (b *Barrier) describePlace(p *statev1.Place, now time.Time) *adminv1.Place {
+	out := b.describeReports(p, now)
+	if refusal := b.refusalOf(p, now); refusal != nil {
+		out.State = "unreachable"
+		out.Reason = fmt.Sprintf("refused by node %s: %s", refusal.GetNode(), refusal.GetReason())
+		out.Refusal = refusal
+	}
+	return out
+}
+
+// describeReports returns the status of a place according to the nodes' reports about its streams.
+func (b *Barrier) describeReports(p *statev1.Place, now time.Time) *adminv1.Place {
 	out := &adminv1.Place{Id: p.GetId(), Kind: p.GetKind(), Az: p.GetAz(), Address: p.GetAddress(), VpcPort: p.GetVpcPort(), State: "ready"}
 	out.Host = p.GetHost()
 	out.ForwardedAddresses = p.GetForwardedAddresses()

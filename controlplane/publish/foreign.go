@@ -72,8 +72,10 @@ func (p *Publisher) refuseForeignClient(ctx context.Context, h *syncv1.Hello, of
 	switch relation := lineage.Compare(h.GetCluster(), offer); {
 	case relation.IsForeign():
 		p.reportForeignClient(ctx, h)
-		return &refusedError{reason: fmt.Sprintf("%s follows %s, and this is %s",
-			h.GetCarrier(), followed, lineage.Describe(offer.GetCluster()))}
+		return &refusedError{
+			reason: fmt.Sprintf("%s follows %s, and this is %s", h.GetCarrier(), followed, lineage.Describe(offer.GetCluster())),
+			fix:    "if this cluster is outdated, stop its nodes; otherwise, " + rejoinFix,
+		}
 	case relation != lineage.Later:
 		return p.refuseIfAhead(ctx, h)
 	case h.GetRewinds():
@@ -84,10 +86,10 @@ func (p *Publisher) refuseForeignClient(ctx context.Context, h *syncv1.Hello, of
 	// It does not help that this cluster reaches the client's version. The client's acknowledgement of that version
 	// would count, although the client has the other cluster's configuration.
 	p.reportForeignClient(ctx, h)
-	reason := fmt.Sprintf("version conflict: %s has version %d of %s, and this cluster began at version %d. "+
-		"Restore the backup again with --seen %d or higher, or restart the process without its data",
-		h.GetCarrier(), h.GetIndex(), followed, offer.GetCluster().GetFirstVersion(), h.GetIndex())
-	return &refusedError{reason: reason, removed: isEphemeral(h)}
+	reason := fmt.Sprintf("version conflict: %s has version %d of %s, and this cluster began at version %d",
+		h.GetCarrier(), h.GetIndex(), followed, offer.GetCluster().GetFirstVersion())
+	fix := fmt.Sprintf("upgrade the process, restart it without its data, or restore again with --seen %d", h.GetIndex())
+	return &refusedError{reason: reason, fix: fix, removed: isEphemeral(h)}
 }
 
 func isEphemeral(h *syncv1.Hello) bool {
@@ -116,17 +118,17 @@ func (p *Publisher) refuseIfAhead(ctx context.Context, h *syncv1.Hello) error {
 	if caughtUp(v) {
 		return nil
 	}
-	reason := fmt.Sprintf("version conflict: %s has version %d, but the leader is at version %d. "+
-		"If this cluster's backup was restored before, restore it again with --seen %d or higher",
-		h.GetCarrier(), h.GetIndex(), v.Index(), h.GetIndex())
+	reason := fmt.Sprintf("version conflict: %s has version %d, but the leader is at version %d",
+		h.GetCarrier(), h.GetIndex(), v.Index())
+	fix := fmt.Sprintf("restart the process without its data, or restore a backup with --seen %d", h.GetIndex())
 	if listsClient(v, h) {
 		// The leader may only be slow, and the client's registration blocks waits.
-		return &refusedError{reason: reason}
+		return &refusedError{reason: reason, fix: fix}
 	}
 	p.reportForeignClient(ctx, h)
 	// An ephemeral client restarts without its data. Any other client keeps serving, because the operator may still
 	// restore its cluster.
-	return &refusedError{reason: reason, removed: isEphemeral(h)}
+	return &refusedError{reason: reason, fix: fix, removed: isEphemeral(h)}
 }
 
 // reportForeignClient blocks all waits, because a client has proved that processes follow another cluster. Further such

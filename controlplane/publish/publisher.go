@@ -210,14 +210,16 @@ func (p *Publisher) disconnectRemovedPlacesLoop(ctx context.Context) {
 		}
 		p.cfg.Barrier.removeStalePlaces(ids, stale)
 		for _, s := range p.clients.removeStalePlaces(ids, stale) {
-			// A removed edge loses its stream. A DNS server hosts several name servers and resolvers, so it
-			// keeps serving the remaining ones, unless it is no longer authorized.
-			if s.feed.domain == syncv1.Domain_DOMAIN_EDGE {
-				s.stop(s.unregisteredError())
-			} else if p.cfg.Authorize != nil {
+			// A revocation comes first, because it explains the removal.
+			if p.cfg.Authorize != nil {
 				if err := p.cfg.Authorize(s.rpc.Context(), s.feed.domain, s.carrier.key.id); err != nil {
 					s.stop(err)
 				}
+			}
+			// A removed edge loses its stream. A DNS server hosts several name servers and resolvers, so it
+			// keeps serving the remaining ones.
+			if s.feed.domain == syncv1.Domain_DOMAIN_EDGE {
+				s.stop(s.unregisteredError())
 			}
 		}
 	}

@@ -16,19 +16,6 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// refusedError is the error that ends a client's stream with a Refused message.
-type refusedError struct {
-	reason  string
-	removed bool
-}
-
-func (r *refusedError) Error() string { return r.reason }
-
-// NewRemovedError returns an error for Config.Authorize that makes the client stop serving its data.
-func NewRemovedError(reason string) error { return &refusedError{reason, true} }
-
-var errRemoved = &refusedError{"removed by an operator", true}
-
 // domainAllowsKind reports whether a client of this domain (edge or DNS) may host a place of this kind (edge, name
 // server or resolver).
 func domainAllowsKind(domain syncv1.Domain, kind string) bool {
@@ -72,11 +59,15 @@ func (p *Publisher) registerPlaces(ctx context.Context, domain syncv1.Domain, h 
 		rec := placeRecord(v, info.GetId())
 		switch {
 		case rec == nil && h.GetIndex() > 0 && domain == syncv1.Domain_DOMAIN_EDGE && !info.GetEphemeral():
-			return false, 0, &refusedError{fmt.Sprintf("place %s was removed", info.GetId()), true}
+			return false, 0, &refusedError{reason: fmt.Sprintf("place %s was removed", info.GetId()), fix: rejoinFix, removed: true}
 		case rec != nil && rec.GetInstance() != info.GetInstance() && h.GetIndex() > 0:
 			// Another process has taken over this ID. Tell the client that it was removed, so that it stops
 			// serving its data.
-			return false, 0, &refusedError{fmt.Sprintf("place %s is registered by another instance", info.GetId()), true}
+			return false, 0, &refusedError{
+				reason:  fmt.Sprintf("place %s is registered by another instance", info.GetId()),
+				fix:     "stop the process, or start it with another --id",
+				removed: true,
+			}
 		case rec.GetInstance() != info.GetInstance() || !sameRegistration(rec, h.GetCarrier(), info):
 			// The leader decides whether a new instance may take over a registered ID.
 			fresh = true

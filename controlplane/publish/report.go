@@ -70,14 +70,15 @@ func (p *Publisher) reportToLeaderOnce(ctx context.Context, to *leaderConn) erro
 		*to = leaderConn{conn: conn, stream: stream, cancel: cancel}
 	}
 	reports, marks := p.clients.collectReports(all)
-	if len(marks) == 0 && !all {
+	refused := p.cfg.Barrier.refusals.collect(p.cfg.Sched.Now(), all)
+	if len(marks) == 0 && len(refused) == 0 && !all {
 		return nil
 	}
 	// Cancel the report if the leader stays silent for reportTimeout. Measure silence rather than total
 	// time, because the first report to a leader lists all clients and may take a while.
 	silence := netx.NewSilenceOn(p.cfg.Sched, reportTimeout, netx.HeardOf(conn), to.cancel)
 	defer silence.Pause()
-	if err := to.stream.Send(&clusterv1.ReportPlacesRequest{Node: p.cfg.Node, Reports: reports}); err != nil {
+	if err := to.stream.Send(&clusterv1.ReportPlacesRequest{Node: p.cfg.Node, Reports: reports, Refused: refused}); err != nil {
 		return err
 	}
 	resp, err := to.stream.Recv()

@@ -2,7 +2,6 @@ package publish
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -92,6 +91,10 @@ func (p *Publisher) Subscribe(rpc syncv1.EdgeSync_SubscribeServer) error {
 		return err
 	}
 	hello := first.GetHello()
+	return p.reportRefusal(rpc, hello, p.subscribe(rpc, hello))
+}
+
+func (p *Publisher) subscribe(rpc syncv1.EdgeSync_SubscribeServer, hello *syncv1.Hello) error {
 	f := p.feeds[hello.GetDomain()]
 	if f == nil {
 		return status.Errorf(codes.InvalidArgument, "a stream must begin with the Hello of a known domain, not %v", hello.GetDomain())
@@ -109,7 +112,7 @@ func (p *Publisher) Subscribe(rpc syncv1.EdgeSync_SubscribeServer) error {
 		return err
 	}
 	if denied != nil {
-		return p.maybeSendRefusal(rpc, hello, denied)
+		return denied
 	}
 	if err := checkHello(f.domain, hello); err != nil {
 		return err
@@ -131,20 +134,7 @@ func (p *Publisher) Subscribe(rpc syncv1.EdgeSync_SubscribeServer) error {
 	open.Inc()
 	defer open.Dec()
 
-	return p.maybeSendRefusal(rpc, hello, s.serve(rpc.Context(), hello))
-}
-
-// maybeSendRefusal tells the client why its stream ends, if it was refused.
-func (p *Publisher) maybeSendRefusal(rpc syncv1.EdgeSync_SubscribeServer, hello *syncv1.Hello, err error) error {
-	if no, ok := errors.AsType[*refusedError](err); ok {
-		p.cfg.Logger.Info("client refused", "carrier", hello.GetCarrier(), "reason", no.reason, "removed", no.removed)
-		_ = rpc.Send(&syncv1.SubscribeResponse{Message: &syncv1.SubscribeResponse_Refused{Refused: &syncv1.Refused{
-			Reason:  no.reason,
-			Removed: no.removed,
-		}}})
-		return status.Error(codes.FailedPrecondition, no.reason)
-	}
-	return err
+	return s.serve(rpc.Context(), hello)
 }
 
 func (s *subscription) serve(ctx context.Context, hello *syncv1.Hello) error {

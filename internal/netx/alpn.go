@@ -15,6 +15,9 @@ import (
 // Handshakes run concurrently, so a slow peer does not delay others. A
 // connection without a negotiated protocol is closed.
 type ALPNSplitter struct {
+	// OnFailure is called with the error of each failed handshake. It may be nil, and must be set before Run.
+	OnFailure func(from net.Addr, err error)
+
 	inner   net.Listener
 	cfg     *tls.Config
 	timeout time.Duration
@@ -113,6 +116,9 @@ func (s *ALPNSplitter) handshake(ctx context.Context, raw net.Conn) {
 	defer silence.Pause()
 	conn := tls.Server(progress.Of(raw), s.cfg)
 	if err := conn.HandshakeContext(ctx); err != nil {
+		if s.OnFailure != nil {
+			s.OnFailure(raw.RemoteAddr(), err)
+		}
 		raw.Close()
 		return
 	}

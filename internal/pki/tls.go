@@ -98,3 +98,12 @@ func verifyPeer(state tls.ConnectionState, pool *x509.CertPool, peers []Role) er
 	}
 	return nil
 }
+
+// ClaimedID returns the ID in a certificate that failed its verification, or "". It is only good for messages.
+func ClaimedID(failure *tls.CertificateVerificationError) string {
+	if len(failure.UnverifiedCertificates) == 0 {
+		return ""
+	}
+	_, id, _ := roleOfCertificate(failure.UnverifiedCertificates[0])
+	return id
+}

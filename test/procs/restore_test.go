@@ -185,6 +185,11 @@ func TestProcessesDoNotReturnToOldCluster(t *testing.T) {
 	}
 	poll.Until(t, "the old node blocks waits", func() bool { return len(lines(t, node.Log, confirmCommand)) > 0 })
 	expectUnconfirmed(t, c)
+	for _, p := range followers {
+		reason := "refused by node " + node.ID + ": " + p.ID + " follows cluster"
+		expects(t, c, 0, reason, "status")
+		expects(t, c, 1, reason, "doctor")
+	}
 
 	setAside(t, c)
 	mustAll(t, os.Rename(newDir, node.Dir), clusters.StartAll(within(t, patience), node))

@@ -36,6 +36,7 @@ only the faults that the supervisor has set; postern fault clear ends all faults
 STATE is ready, starting, unreachable, nacked or degraded. A nacked place rejected some resources, which are listed
 with the reasons. A degraded place serves requests but has another problem, such as a cache that it cannot write.
 REASON also says why a place is behind, for example because a DNS change was lost. Suggested fixes follow the table.
+If a node refuses a process, REASON says why. A refused process without a place is listed for ten minutes.
 
 PROBLEM appears if a node's disk rejects writes, its state has diverged from the leader's, or it lacks the content of
 objects or functions. postern doctor suggests a fix.
@@ -98,6 +99,17 @@ type statusJSON struct {
 	UnservedBalancers []unservedJSON `json:"unserved_load_balancers,omitempty"`
 	// Unserved lists the other resources that lack an edge or a DNS server.
 	Unserved []unservedResourcesJSON `json:"unserved,omitempty"`
+	// Refused lists the processes that were refused recently, except for those whose place has the reason.
+	Refused []refusedJSON `json:"refused,omitempty"`
+}
+
+type refusedJSON struct {
+	ID     string `json:"id"`
+	Host   string `json:"host"`
+	Node   string `json:"node"`
+	Reason string `json:"reason"`
+	Fix    string `json:"fix"`
+	AgeMs  int64  `json:"age_ms"`
 }
 
 type unservedResourcesJSON struct {
@@ -275,6 +287,16 @@ func (c *Status) print(g *cli.Globals, s *adminv1.StatusResponse, translated boo
 		for _, u := range s.GetUnserved() {
 			out.Unserved = append(out.Unserved, unservedResourcesJSON{u.GetNames(), u.GetReason(), u.GetFix(), u.GetNote()})
 		}
+		for _, r := range s.GetRefused() {
+			out.Refused = append(out.Refused, refusedJSON{
+				ID:     r.GetId(),
+				Host:   r.GetHost(),
+				Node:   r.GetNode(),
+				Reason: r.GetReason(),
+				Fix:    progress.RefusalFix(r),
+				AgeMs:  r.GetAgeMs(),
+			})
+		}
 		cli.JSON(g.Stdout, out)
 		return
 	}
@@ -322,6 +344,10 @@ func (c *Status) print(g *cli.Globals, s *adminv1.StatusResponse, translated boo
 	cli.Table(g.Stdout, rows)
 	cli.PrintRejections(g.Stdout, rejections)
 	obstacles.PrintFixes(g.Stdout, s.GetPlaces())
+	for _, r := range s.GetRefused() {
+		o := progress.Refusal(r)
+		cli.Fprintf(g.Stdout, "\n%s: %s\n→ %s\n", progress.RefusedName(r), o.Reason, o.Fix)
+	}
 	for _, b := range s.GetUnservedBalancers() {
 		cli.Fprintf(g.Stdout, "\nload balancer %s: %s\n→ %s\n", b.GetName(), b.GetReason(), b.GetFix())
 	}

@@ -32,6 +32,10 @@ func places(ctx context.Context, client adminv1.AdminClient, s *adminv1.StatusRe
 			all = append(all, good(name, o.Reason))
 		}
 	}
+	for _, r := range s.GetRefused() {
+		o := progress.Refusal(r)
+		all = append(all, finding{Check: progress.RefusedName(r), OK: !o.Stuck, Found: o.Reason, Fix: o.Fix})
+	}
 	all = merged(all)
 	if len(evidence.Faults) > 0 {
 		all = append(all, problem("DNS faults", strings.Join(evidence.Faults, ", "), "if they are no longer wanted: postern fault clear"))

@@ -13,6 +13,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -56,6 +57,8 @@ type Places interface {
 	// Places returns the edges, name servers and resolvers that are registered in v, with their current
 	// status.
 	Places(v *state.View) []*adminv1.Place
+	// Refused returns the processes that were refused recently, except for those that Places reports.
+	Refused(v *state.View) []*syncv1.RefusedProcess
 	// Presence reports whether a place's process is in contact with the cluster, and whether it has announced its stop.
 	Presence(p *statev1.Place) (active, stopped bool)
 	// Wait blocks until all registered edges, name servers or resolvers of the given kinds serve the state
@@ -172,7 +175,9 @@ func (a *server) status(ctx context.Context, req *adminv1.StatusRequest) (*admin
 	addRegistrations(v, places)
 	if id == "" {
 		for _, p := range places {
-			p.State, p.Reason = "unreachable", "unknown without a leader"
+			if p.GetRefusal() == nil {
+				p.State, p.Reason = "unreachable", "unknown without a leader"
+			}
 		}
 	}
 	var cluster *syncv1.Cluster
@@ -196,7 +201,20 @@ func (a *server) status(ctx context.Context, req *adminv1.StatusRequest) (*admin
 		},
 		UnservedBalancers: unservedBalancers(v),
 		Unserved:          unservedResources(v),
+		Refused:           withoutExplainedNodes(a.cfg.Places.Refused(v), nodes),
 	}, nil
+}
+
+// RefusedNodeID returns the ID of a node among the refused processes, where an edge may have the same name.
+func RefusedNodeID(id string) string { return "node/" + id }
+
+// withoutExplainedNodes drops the refusals of members that have been admitted since, or whose status has the problem.
+func withoutExplainedNodes(refused []*syncv1.RefusedProcess, nodes []*adminv1.Node) []*syncv1.RefusedProcess {
+	explained := map[string]bool{}
+	for _, n := range nodes {
+		explained[RefusedNodeID(n.GetId())] = n.GetReachable() || n.GetProblem() != ""
+	}
+	return slices.DeleteFunc(refused, func(r *syncv1.RefusedProcess) bool { return explained[r.GetId()] })
 }
 
 // electionPatience limits how long Wait looks for a new leader.

@@ -67,6 +67,8 @@ func (r *registered) Places(v *state.View) []*adminv1.Place {
 	return out
 }
 
+func (r *registered) Refused(*state.View) []*syncv1.RefusedProcess { return nil }
+
 func (r *registered) Presence(*statev1.Place) (active, stopped bool) {
 	return !r.silent && !r.stopped, r.stopped
 }

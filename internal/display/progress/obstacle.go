@@ -59,7 +59,7 @@ func (e Evidence) Obstacle(p *adminv1.Place, version uint64) (Obstacle, bool) {
 
 // ConfirmFix is the advice for the placeholder that blocks the waits of a cluster that replaces another cluster.
 const ConfirmFix = "stop the old cluster's nodes for good, and every edge and DNS server that postern status does not " +
-	"show as ready. A node's log names any process that it refuses, and why. Then run: postern admin places confirm"
+	"show as ready. Then run: postern admin places confirm"
 
 // unreachableFix returns the advice for an unreachable place. The advice names the process, so that all places of one
 // DNS server share it.
@@ -72,6 +72,8 @@ func unreachableFix(p *adminv1.Place) string {
 	// A retired place stands for a process that has lost its ID, so starting that process cannot help.
 	retired := strings.Contains(p.GetId(), "~")
 	switch {
+	case p.GetRefusal() != nil:
+		return RefusalFix(p.GetRefusal())
 	case retired && expires:
 		return "wait: " + expiry
 	case strings.HasPrefix(p.GetId(), "unlisted~restore/"):
