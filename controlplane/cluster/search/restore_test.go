@@ -46,7 +46,7 @@ func (a *action) restore() {
 	for _, m := range listed[len(replaced):] {
 		a.era.absent = append(a.era.absent, m.id)
 	}
-	// The manual requires --seen for a second restore.
+	// Until their first election, only --seen distinguishes the nodes of two restores of one backup.
 	options := cluster.RestoreOptions{Seen: a.restoredIndex}
 	for _, m := range replaced {
 		restored := a.newMachine(m.id, m.address)
