@@ -26,6 +26,8 @@ const (
 type Config struct {
 	// Policies contains one policy, or an old and a new policy. If it is empty, the built-in workloads are measured.
 	Policies []*Policy
+	// Workloads selects built-in workloads by name. If it is empty, all are selected.
+	Workloads []string
 	// SameFile is true if the old and the new policy were read from the same file.
 	SameFile bool
 	// Endpoint, which may be nil, and Identities are evaluated together with each of the Policies.
@@ -111,7 +113,7 @@ func New(c Config) (*Benchmark, error) {
 // effect of their positions in memory.
 func (b *Benchmark) Measure(ctx context.Context) error {
 	duration := b.config.Duration / time.Duration(b.config.Runs)
-	if len(b.config.Policies) == 0 {
+	if len(b.config.Policies) == 0 && len(b.config.Workloads) == 0 {
 		// There are eight built-in workloads, so each gets only a quarter of the time.
 		duration /= 4
 	}
@@ -149,8 +151,11 @@ func (b *Benchmark) Summaries() (summaries []*Summary) {
 	return summaries
 }
 
-// RenderSVG draws the latencies and the throughput of the first policy.
+// RenderSVG draws the latencies and the throughput of a single policy, or else compares all policies.
 func (b *Benchmark) RenderSVG() string {
+	if len(b.subjects) > 1 {
+		return drawComparison(b.Summaries())
+	}
 	first := b.subjects[0]
 	return drawChart(first.summary(), &first.series[0].latencies)
 }

@@ -30,6 +30,9 @@ func drawChart(a *Summary, latencies *histogram) string {
 	if a.Bound {
 		what += ", bound"
 	}
+	if a.label() != "" {
+		what = a.label() + ", " + what
+	}
 	title := "postern policy bench: " + what
 	d := chart.New(chartWidth, chartHeight, title)
 	d.Text(leftPlot, 26, chart.Start, 15, title)

@@ -53,7 +53,7 @@ func (c *Config) compare(subjects []*subject, baseline *savedRuns, result eviden
 	var oldPolicy *subject
 	if len(c.Policies) == 2 {
 		oldPolicy, subjects = subjects[0], subjects[1:]
-		const unchanged = "No change of the policy was measured, because --policy names the same file twice."
+		const unchanged = "No change of the policy was measured, because the same file is given twice."
 		switch {
 		case c.SameFile && c.MaxSlowdown != nil:
 			all.Evidence.AddDoubt("same-policy", unchanged)
@@ -139,7 +139,11 @@ func checkInterval(r *evidence.Requirement, i Interval, limit float64, found, fl
 	}
 }
 
-// Name returns the workload, or else the number of CPU cores.
+// Name returns the workload and the number of CPU cores. It omits a workload's single core.
 func (c *Comparison) Name() string {
-	return cmp.Or(c.Workload, wording.Counted(c.Processors, "processor"))
+	cores := wording.Counted(c.Processors, "processor")
+	if c.Workload != "" && c.Processors > 1 {
+		return c.Workload + " on " + cores
+	}
+	return cmp.Or(c.Workload, cores)
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/dataplane/policy/diff"
-	"github.com/posternhq/postern/dataplane/policy/workload"
 	"github.com/posternhq/postern/internal/display/wording"
 )
 
@@ -130,22 +129,4 @@ func (c *Config) generateRequests() (all []*policy.Query, err error) {
 		all = append(all, queries...)
 	}
 	return all, nil
-}
-
-// builtInSubjects returns a subject for each workload of package workload.
-func builtInSubjects() (subjects []*subject, err error) {
-	for _, name := range workload.Names() {
-		w, err := workload.New(name)
-		if err != nil {
-			return nil, err
-		}
-		doc, err := policy.Parse(w.Document)
-		if err != nil {
-			return nil, err
-		}
-		s := &subject{name: name, main: &Policy{name: name, text: w.Document, doc: doc}, queries: w.Queries}
-		s.facts.Workload = name
-		subjects = append(subjects, s)
-	}
-	return subjects, nil
 }

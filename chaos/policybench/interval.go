@@ -63,3 +63,6 @@ func byRank(values []float64, deviation float64) Interval {
 	rank := max(int(float64(n)/2-z95*deviation+0.5), 1)
 	return Interval{Center: (sorted[(n-1)/2] + sorted[n/2]) / 2, Low: sorted[rank-1], High: sorted[n-rank]}
 }
+
+// ContainsZero reports whether a change could be mere noise.
+func (i Interval) ContainsZero() bool { return i.Low <= 0 && i.High >= 0 }

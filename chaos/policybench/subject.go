@@ -65,7 +65,7 @@ func (e *RequestError) Error() string { return fmt.Sprintf("request %d: %v", e.P
 // share their other policies and their requests.
 func (c *Config) newSubjects() (subjects []*subject, err error) {
 	if len(c.Policies) == 0 {
-		return builtInSubjects()
+		return builtInSubjects(c.Workloads)
 	}
 	queries := c.Requests
 	if len(queries) == 0 {

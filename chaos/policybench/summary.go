@@ -11,6 +11,8 @@ import (
 type Summary struct {
 	// Workload names a built-in workload.
 	Workload string `json:"workload,omitempty"`
+	// Description says what the policy of a built-in workload contains.
+	Description string `json:"description,omitempty"`
 	// Policy is the name of the policy's file, if two policies are compared.
 	Policy     string         `json:"policy,omitempty"`
 	Statements int            `json:"statements"`
@@ -30,6 +32,17 @@ type Summary struct {
 	// Evidence is the result of the whole command. It is nil if a last line with comparisons contains the result.
 	Evidence *evidence.Result `json:"evidence,omitempty"`
 }
+
+// label names the policy or the workload. It is empty for a single policy.
+func (a *Summary) label() string {
+	if a.Workload == "" {
+		return a.Policy
+	}
+	return a.Workload + " (" + a.Description + ")"
+}
+
+// Speedup returns the throughput of a run as a multiple of the throughput with the first number of cores.
+func (a *Summary) Speedup(r Run) float64 { return r.PerSecond / a.Runs[0].PerSecond }
 
 // Evaluated counts the requests for which each kind of policy is evaluated.
 type Evaluated struct {

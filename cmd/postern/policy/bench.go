@@ -18,7 +18,9 @@ import (
 
 type benchCmd struct {
 	cli.Gate
-	File           string         `arg:"" optional:"" help:"File with the policy; - is standard input."`
+	File           string         `arg:"" optional:"" help:"File with the policy, or the name of a built-in workload; - is standard input."`
+	New            string         `arg:"" optional:"" help:"File with a second policy, to compare with the first."`
+	Workload       []string       `help:"Built-in workloads to measure, such as W2 or W1,W4. W3 selects all three of its sizes." placeholder:"NAME"`
 	Policy         []string       `sep:"none" help:"The same as the argument. Give it twice to compare an old policy with a new one." placeholder:"FILE"`
 	EndpointPolicy string         `once:"" help:"Also evaluate this VPC endpoint policy for each request." placeholder:"FILE"`
 	IdentityPolicy []string       `sep:"none" help:"Also evaluate this identity policy for each request that has a principal. Repeatable." placeholder:"FILE"`
@@ -26,7 +28,7 @@ type benchCmd struct {
 	Bind           []string       `sep:"none" help:"Specialize the policy for a value that all requests share: action, resource (the beginning of the ARN) or a condition key. A condition key without a value means that it is absent, and anonymous means anonymous callers. A request that contradicts the value is an error. Repeatable." placeholder:"KEY[=VALUE]"`
 	Duration       time.Duration  `name:"for" aliases:"duration" default:"2s" help:"Duration of the measurement for each policy and number of CPU cores. It is divided among the runs. Also spelled --duration."`
 	Count          *int           `help:"Number of runs. The default is 10." placeholder:"N"`
-	Processors     []int          `help:"Numbers of CPU cores to measure with. The default is 1 when the command compares, saves or checks a limit, and otherwise every number from 1 to all cores." placeholder:"N"`
+	Processors     []int          `aliases:"cores" help:"Numbers of CPU cores to measure with, such as 1,2,4. The default is every number from 1 to all cores for one policy or workload, and 1 when the command compares, saves or checks a limit. Also spelled --cores." placeholder:"N"`
 	Save           string         `once:"" help:"Write all runs to this file in Go's benchmark format, for --baseline and for benchstat; - is standard output." placeholder:"FILE"`
 	Baseline       string         `once:"" help:"Compare with the runs that --save wrote to this file." placeholder:"FILE"`
 	MaxSlowdown    *percent       `help:"Exit with 1 if a decision takes on average this many percent more CPU time than with the old policy or in the baseline." placeholder:"PERCENT"`
@@ -38,29 +40,24 @@ type benchCmd struct {
 
 // Help is shown by `postern policy bench --help`.
 func (benchCmd) Help() string {
-	return `Without a policy, the command measures built-in workloads: policies of 2 to 10,000 statements, with 10,000 requests
-each, on one core. With a policy, it generates requests for each statement, or reads them from --requests.
+	return `With one policy, the command measures how its throughput scales over CPU cores. With two, it compares them on the same
+requests. It generates requests that reach each statement, or reads them from --requests. Without a policy, it measures
+the built-in workloads W1 to W6, which have up to 10,000 statements.
 
-The command evaluates the requests repeatedly, in random order, and prints one line for each number of CPU cores. An edge
-decides a request that it has just built, so the command loads 32 requests into the CPU's cache, and then times their
-decisions as a batch. ns is the mean wall time of a decision on one core. CPU ns uses the fastest timing of each batch,
-which excludes interruptions and is the figure to compare. Percentiles are computed over the batches' means, and are
-accurate to 2%. A warning appears if other processes use more than 5% of the CPU. The times exclude reading files and
-building requests. The time to parse and compile the policy is reported separately. Bytes and allocations are those of
-the whole process during the measurement, divided by the number of evaluations.
+CPU ns is the CPU time of one decision, and is the figure to compare. docs/reference/policy.md describes the method and
+the other columns.
 
-CPU ns is that of the fastest run, and the other figures are medians of the runs. spread is the 95% confidence interval
-of the runs' median CPU ns. --max-slowdown and --max-time compare a confidence interval of the median with the limit.
-The exit code is 0 if the whole interval is within the limit, and 1 if the whole interval is above it. The exit code is
-2 if the runs are too noisy to tell, if the baseline measured other requests or used another method, if no edge could
-see one of the requests, after a doubt that --accept does not name, or after any error. The limits apply to the mean of
-the measured requests, so single requests and other requests can take much longer. Verifying signatures is not measured.
+With --max-slowdown or --max-time, the exit code is 0 if the mean time is within the limit, 1 if it is above the limit,
+and 2 if the runs cannot tell. The exit code is also 2 after an error, or a doubt that --accept does not name.
 
 Examples:
   postern policy bench
-  postern policy bench policy.json --count 10
+  postern policy bench W2 --svg scaling.svg
+  postern policy bench --processors 1,2 --svg workloads.svg
+  postern policy bench policy.json
+  postern policy bench old.json new.json --svg both.svg
   postern policy bench policy.json --endpoint-policy endpoint.json --identity-policy role.json --requests requests.jsonl
-  postern policy bench --policy old.json --policy new.json --max-slowdown 20
+  postern policy bench old.json new.json --max-slowdown 20
   postern policy bench policy.json --requests requests.jsonl --save old.txt
   postern policy bench policy.json --requests requests.jsonl --baseline old.txt --max-slowdown 20
   postern policy bench policy.json --requests requests.jsonl --bind resource=arn:aws:execute-api:us-west-2:123456789012:abcde12345/prod/ --bind anonymous --svg bench.svg`
@@ -118,17 +115,13 @@ func (c *benchCmd) Run(ctx context.Context, g *cli.Globals) error {
 	}
 	report := benchmark.Judge(found)
 	printSummaries(&output, benchmark.Summaries(), report)
-	return printReport(&output, report)
+	return printReport(&output, report, benchmark.Summaries())
 }
 
 // check rejects flags that contradict each other, and fills in the defaults that depend on other flags.
 func (c *benchCmd) check() error {
-	if c.File != "" && len(c.Policy) > 0 {
-		return cli.Usagef("the policy is given twice: %s, and --policy %s; to compare two policies, give --policy twice",
-			c.File, c.Policy[0])
-	}
-	if c.File != "" {
-		c.Policy = []string{c.File}
+	if err := c.resolveArguments(); err != nil {
+		return err
 	}
 	two := len(c.Policy) == 2
 	limited := c.MaxSlowdown != nil || c.MaxTime != nil
@@ -145,14 +138,14 @@ func (c *benchCmd) check() error {
 		return cli.Usagef("--count %d: a comparison or a limit needs at least %d runs", *c.Count, policybench.MinRuns)
 	case len(c.Policy) > 2:
 		return cli.Usagef("--policy is given %d times, but the command compares only two policies", len(c.Policy))
-	case two && (c.Baseline != "" || c.SVG != ""):
-		return cli.Usagef("--baseline and --svg can't be used together with two policies")
+	case two && c.Baseline != "":
+		return cli.Usagef("--baseline can't be used together with two policies")
 	case c.MaxSlowdown != nil && !two && c.Baseline == "":
-		return cli.Usagef("--max-slowdown needs something to compare with: give --policy twice, or --baseline")
+		return cli.Usagef("--max-slowdown needs something to compare with: give two policies, or --baseline")
 	case c.MaxTime != nil && *c.MaxTime <= 0:
 		return cli.Usagef("--max-time %v: must be more than 0", *c.MaxTime)
-	case len(c.Policy) == 0 && (c.Requests != "" || len(c.Bind) > 0 || len(c.Processors) > 0 || c.SVG != ""):
-		return cli.Usagef("policy bench: a policy must be given with --requests, --bind, --processors and --svg")
+	case len(c.Policy) == 0 && (c.Requests != "" || len(c.Bind) > 0):
+		return cli.Usagef("policy bench: a policy must be given with --requests and --bind")
 	case len(c.Policy) == 0 && c.combines():
 		return cli.Usagef("policy bench: a resource policy must be given with --endpoint-policy and --identity-policy")
 	}
@@ -162,11 +155,40 @@ func (c *benchCmd) check() error {
 		if sameFile(c.Save, name) {
 			return cli.Usagef("--save %s would overwrite an input of this command; choose another file", c.Save)
 		}
+		if sameFile(c.SVG, name) {
+			return cli.Usagef("--svg %s would overwrite an input of this command; choose another file", c.SVG)
+		}
 	}
 	if err := once(inputs...); err != nil {
 		return err
 	}
-	return c.chooseProcessors(compared || len(c.Policy) == 0)
+	return c.chooseProcessors(compared || len(c.Policy)+len(c.Workload) != 1)
+}
+
+// resolveArguments adds each argument to the policies or, if it names a workload and no file, to the workloads.
+func (c *benchCmd) resolveArguments() (err error) {
+	if c.File != "" && len(c.Policy) > 0 {
+		return cli.Usagef("the policy is given twice: %s, and --policy %s; to compare two policies, give both as arguments",
+			c.File, c.Policy[0])
+	}
+	for _, argument := range []string{c.File, c.New} {
+		if argument == "" {
+			continue
+		}
+		_, fileErr := os.Stat(argument)
+		_, workloadErr := policybench.SelectWorkloads(argument)
+		if fileErr != nil && workloadErr == nil {
+			c.Workload = append(c.Workload, argument)
+		} else {
+			c.Policy = append(c.Policy, argument)
+		}
+	}
+	if len(c.Workload) > 0 && len(c.Policy) > 0 {
+		return cli.Usagef("the workload %s has its own requests, so it can't be compared with %s; measure them one at a time",
+			c.Workload[0], c.Policy[0])
+	}
+	c.Workload, err = policybench.SelectWorkloads(c.Workload...)
+	return err
 }
 
 // combines reports whether other policies are evaluated together with the resource policy.
@@ -187,7 +209,7 @@ func (c *benchCmd) chooseProcessors(single bool) error {
 	all := runtime.GOMAXPROCS(0)
 	for _, p := range c.Processors {
 		if p < 1 || p > all {
-			return cli.Usagef("--processors %d: must be 1 to %d", p, all)
+			return cli.Usagef("--processors %d: must be 1 to %d, the number of cores that this process may use", p, all)
 		}
 	}
 	if len(c.Processors) > 0 {

@@ -37,9 +37,9 @@ func TestReportExitCodes(t *testing.T) {
 		cli.ExitCouldNot: func(r *evidence.Requirement) { r.Fail("The limit was exceeded.") },
 		cli.ExitUnknown:  func(r *evidence.Requirement) { r.Miss("The runs are too noisy.") },
 	} {
-		var report policybench.Report
+		report := policybench.Report{Verdict: "a limit was checked"}
 		record(report.Evidence.Require("The limit holds"))
-		if got := printReport(&cli.Globals{Stdout: io.Discard}, report); !errors.Is(got, want) {
+		if got := printReport(&cli.Globals{Stdout: io.Discard}, report, nil); !errors.Is(got, want) {
 			t.Errorf("%s: got %v, want %v", report.Evidence.Summary(), got, want)
 		}
 	}

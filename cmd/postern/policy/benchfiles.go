@@ -11,6 +11,7 @@ import (
 func (c *benchCmd) loadConfig(g *cli.Globals) (config policybench.Config, err error) {
 	config = policybench.Config{
 		SameFile:     len(c.Policy) == 2 && sameFile(c.Policy[0], c.Policy[1]),
+		Workloads:    c.Workload,
 		RequestsFile: c.Requests,
 		Processors:   c.Processors,
 		Duration:     c.Duration,

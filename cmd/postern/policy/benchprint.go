@@ -42,42 +42,52 @@ func printSummaries(g *cli.Globals, summaries []*policybench.Summary, all policy
 }
 
 func printWorkloads(g *cli.Globals, summaries []*policybench.Summary) {
-	header := []string{
-		"workload", "statements", "characters", "requests", "decisions/s", "ns", "CPU ns", "p50", "p99", "allocations", "compile",
-	}
-	rows := [][]string{header}
-	var runs []policybench.Run
+	rows := [][]string{{
+		"workload", "statements", "characters", "requests", "processors", "decisions/s", "speedup",
+		"ns", "CPU ns", "p50", "p99", "allocations", "compile", "spread", "policy",
+	}}
 	for _, a := range summaries {
-		r := a.Runs[0]
-		runs = append(runs, r)
-		rows = append(rows, []string{
-			a.Workload,
-			strconv.Itoa(a.Statements),
-			cli.Thousands(float64(a.Size)),
-			cli.Thousands(float64(a.Requests)),
-			cli.Thousands(r.PerSecond),
-			policybench.FormatNumber(r.NS),
-			policybench.FormatNumber(r.CPU),
-			policybench.FormatNumber(r.P50),
-			policybench.FormatNumber(r.P99),
-			policybench.FormatNumber(r.Allocations),
-			shortTime(r.Compile),
-		})
+		for _, r := range a.Runs {
+			rows = append(rows, workloadRow(a, r))
+		}
 	}
-	cli.Table(g.Stdout, withSpread(rows, runs))
+	cli.Table(g.Stdout, withoutEmptyColumns(rows))
 }
 
-// withSpread adds the column "spread" to a table with a header and one row for each of runs, unless there
-// was only one run.
-func withSpread(rows [][]string, runs []policybench.Run) [][]string {
-	if runs[0].Spread == nil {
-		return rows
+func workloadRow(a *policybench.Summary, r policybench.Run) []string {
+	processors := ""
+	if len(a.Runs) > 1 || r.Processors > 1 {
+		processors = strconv.Itoa(r.Processors)
 	}
-	rows[0] = append(rows[0], "spread")
-	for i, r := range runs {
-		rows[i+1] = append(rows[i+1], fmt.Sprintf("±%.1f%%", *r.Spread))
+	speedup := ""
+	if len(a.Runs) > 1 {
+		speedup = fmt.Sprintf("%.2f×", a.Speedup(r))
 	}
-	return rows
+	return []string{
+		a.Workload,
+		strconv.Itoa(a.Statements),
+		cli.Thousands(float64(a.Size)),
+		cli.Thousands(float64(a.Requests)),
+		processors,
+		cli.Thousands(r.PerSecond),
+		speedup,
+		policybench.FormatNumber(r.NS),
+		policybench.FormatNumber(r.CPU),
+		policybench.FormatNumber(r.P50),
+		policybench.FormatNumber(r.P99),
+		policybench.FormatNumber(r.Allocations),
+		shortTime(r.Compile),
+		formatSpread(r),
+		a.Description,
+	}
+}
+
+// formatSpread returns "" if there was only one run.
+func formatSpread(r policybench.Run) string {
+	if r.Spread == nil {
+		return ""
+	}
+	return fmt.Sprintf("±%.1f%%", *r.Spread)
 }
 
 func printSummary(g *cli.Globals, a *policybench.Summary) {
@@ -103,7 +113,7 @@ func printSummary(g *cli.Globals, a *policybench.Summary) {
 	case a.Bound:
 		cli.Fprintln(g.Stdout, "bound")
 	}
-	rows := [][]string{{"processors", "decisions/s", "ns", "CPU ns", "p50", "p90", "p99", "p99.9", "bytes", "allocations"}}
+	rows := [][]string{{"processors", "decisions/s", "ns", "CPU ns", "p50", "p90", "p99", "p99.9", "bytes", "allocations", "spread"}}
 	for _, r := range a.Runs {
 		rows = append(rows, []string{
 			strconv.Itoa(r.Processors),
@@ -116,9 +126,10 @@ func printSummary(g *cli.Globals, a *policybench.Summary) {
 			policybench.FormatNumber(r.P999),
 			policybench.FormatNumber(r.Bytes),
 			policybench.FormatNumber(r.Allocations),
+			formatSpread(r),
 		})
 	}
-	cli.Table(g.Stdout, withSpread(rows, a.Runs))
+	cli.Table(g.Stdout, withoutEmptyColumns(rows))
 	cli.Fprintf(g.Stdout, "parsing and compiling takes %s\n", shortTime(a.Runs[0].Compile))
 }
 
@@ -143,7 +154,7 @@ func shortTime(ns float64) string {
 }
 
 // printReport prints the comparisons and the evidence, and returns the exit code for the evidence.
-func printReport(g *cli.Globals, all policybench.Report) error {
+func printReport(g *cli.Globals, all policybench.Report, summaries []*policybench.Summary) error {
 	status := all.Evidence.Status()
 	switch {
 	case g.Output != "json":
@@ -151,7 +162,8 @@ func printReport(g *cli.Globals, all policybench.Report) error {
 			printComparisons(g, all)
 		}
 		cli.Fprintln(g.Stdout)
-		cli.PrintEvidence(g.Stdout, all.Evidence)
+		cli.PrintFindings(g.Stdout, all.Evidence)
+		cli.Fprintln(g.Stdout, all.Conclusion(summaries))
 	case len(all.Comparisons) > 0:
 		cli.JSON(g.Stdout, all)
 	}
@@ -173,7 +185,7 @@ func printComparisons(g *cli.Globals, all policybench.Report) {
 		if c.Change != nil {
 			old = withSpread(*c.Old)
 			change = fmt.Sprintf("%+.1f%%", c.Change.Center)
-			if c.Change.Low <= 0 && c.Change.High >= 0 {
+			if c.Change.ContainsZero() {
 				change += " (noise)"
 			}
 			ends = fmt.Sprintf("%+.1f%% to %+.1f%%", c.Change.Low, c.Change.High)

@@ -3,6 +3,7 @@ package workload
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/posternhq/postern/dataplane/policy"
@@ -12,6 +13,8 @@ import (
 // produces the same Workload.
 type Workload struct {
 	Name string
+	// Description says in a few words what the policy contains.
+	Description string
 	// Document is the policy as it is stored: with full ARNs of one API.
 	Document []byte
 	// Queries holds distinct requests in random order, of which about half are allowed. They exercise every
@@ -27,34 +30,36 @@ type Workload struct {
 // queryCount is the length of Workload.Queries.
 const queryCount = 10_000
 
-// Names lists all workloads:
-//
-//	W1        one endpoint allowed, by two statements
-//	W2        20 statements on endpoints, VPCs, addresses, callers and paths
-//	W3-N      N statements, each of a path prefix and an endpoint
-//	W4        one statement, 1,000 address ranges
-//	W5        one statement, 1,000 endpoints
-//	W6        one statement, 200 callers and 10 paths with inner wildcards
-func Names() []string {
-	return []string{"W1", "W2", "W3-100", "W3-1000", "W3-10000", "W4", "W5", "W6"}
+// catalog lists the workloads. fill adds a workload's requests to the traffic, and returns its policy.
+var catalog = []struct {
+	name, description string
+	fill              func(*traffic) []byte
+}{
+	{"W1", "one allowed endpoint", oneEndpoint},
+	{"W2", "20 mixed statements", estate},
+	{"W3-100", "100 tenants' paths", func(t *traffic) []byte { return tenants(t, 100) }},
+	{"W3-1000", "1,000 tenants' paths", func(t *traffic) []byte { return tenants(t, 1000) }},
+	{"W3-10000", "10,000 tenants' paths", func(t *traffic) []byte { return tenants(t, 10_000) }},
+	{"W4", "1,000 address ranges", networks},
+	{"W5", "1,000 endpoints", endpoints},
+	{"W6", "200 callers, wildcards", callers},
+}
+
+// Names lists all workloads.
+func Names() (names []string) {
+	for _, entry := range catalog {
+		names = append(names, entry.name)
+	}
+	return names
 }
 
 // New returns the workload with this name, and an error for an unknown name.
 func New(name string) (*Workload, error) {
-	makers := map[string]func(*traffic) []byte{
-		"W1":       oneEndpoint,
-		"W2":       estate,
-		"W3-100":   func(t *traffic) []byte { return tenants(t, 100) },
-		"W3-1000":  func(t *traffic) []byte { return tenants(t, 1000) },
-		"W3-10000": func(t *traffic) []byte { return tenants(t, 10_000) },
-		"W4":       networks,
-		"W5":       endpoints,
-		"W6":       callers,
-	}
-	fill, ok := makers[name]
-	if !ok {
+	i := slices.Index(Names(), name)
+	if i < 0 {
 		return nil, fmt.Errorf("workload %q: not one of %s", name, strings.Join(Names(), ", "))
 	}
 	t := newTraffic(name)
-	return &Workload{Name: name, Document: fill(t), Queries: t.queries, Probes: t.probes}, nil
+	document := catalog[i].fill(t)
+	return &Workload{Name: name, Description: catalog[i].description, Document: document, Queries: t.queries, Probes: t.probes}, nil
 }

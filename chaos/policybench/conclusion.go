@@ -1,0 +1,73 @@
+package policybench
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/posternhq/postern/internal/display/wording"
+	"github.com/posternhq/postern/internal/evidence"
+)
+
+// Conclusion returns the last line of a benchmark. A run without a limit has judged nothing, so it ends with what it has
+// measured.
+func (r Report) Conclusion(summaries []*Summary) string {
+	switch {
+	case r.Verdict != "" || r.Evidence.Status() != evidence.Observed:
+		return r.Evidence.Summary()
+	case summaries[0].Policy != "":
+		return describeChange(r.Comparisons[0], summaries[1].Policy, summaries[0].Policy)
+	case len(r.Comparisons) > 0:
+		return describeBaseline(r.Comparisons)
+	case len(summaries) > 1:
+		return describeRange(summaries)
+	}
+	return describeScaling(summaries[0])
+}
+
+func describeChange(c Comparison, subject, reference string) string {
+	if c.Change == nil {
+		return fmt.Sprintf("%s takes %s ns per decision, and %s has no usable time.", subject, FormatNumber(c.New.Center), reference)
+	}
+	times := fmt.Sprintf("%s and %s ns per decision", FormatNumber(c.New.Center), FormatNumber(c.Old.Center))
+	if c.Change.ContainsZero() {
+		return fmt.Sprintf("%s takes as long as %s, within the noise: %s.", subject, reference, times)
+	}
+	return fmt.Sprintf("%s takes %.2f times as long as %s: %s.", subject, 1+c.Change.Center/100, reference, times)
+}
+
+func describeBaseline(comparisons []Comparison) string {
+	if len(comparisons) == 1 {
+		return describeChange(comparisons[0], "This run", "the baseline")
+	}
+	var slower []string
+	for _, c := range comparisons {
+		if c.Change != nil && c.Change.Low > 0 {
+			slower = append(slower, fmt.Sprintf("%s (%+.1f%%)", c.Name(), c.Change.Center))
+		}
+	}
+	if len(slower) == 0 {
+		return "No benchmark is measurably slower than the baseline."
+	}
+	return "These benchmarks are slower than the baseline: " + strings.Join(slower, ", ") + "."
+}
+
+func describeRange(summaries []*Summary) string {
+	byTime := func(a, b *Summary) int { return cmp.Compare(a.Runs[0].CPU, b.Runs[0].CPU) }
+	fastest := slices.MinFunc(summaries, byTime)
+	slowest := slices.MaxFunc(summaries, byTime)
+	return fmt.Sprintf("A decision takes from %s ns of CPU time for %s to %s ns for %s.",
+		FormatNumber(fastest.Runs[0].CPU), fastest.label(), FormatNumber(slowest.Runs[0].CPU), slowest.label())
+}
+
+func describeScaling(a *Summary) string {
+	first := a.Runs[0]
+	last := a.Runs[len(a.Runs)-1]
+	result := fmt.Sprintf("A decision takes %s ns of CPU time. The throughput on %s is %s million decisions/s",
+		FormatNumber(first.CPU), wording.Counted(last.Processors, "processor"), FormatNumber(last.PerSecond/1e6))
+	if len(a.Runs) > 1 {
+		result += fmt.Sprintf(", %.2f times that on %d", a.Speedup(last), first.Processors)
+	}
+	return result + "."
+}

@@ -1,0 +1,41 @@
+package policybench
+
+import "testing"
+
+func TestConclusion(t *testing.T) {
+	scaling := []Run{{Processors: 1, CPU: 100, PerSecond: 8e6}, {Processors: 4, CPU: 110, PerSecond: 30e6}}
+	files := []*Summary{{Policy: "old.json"}, {Policy: "new.json"}}
+	workloads := []*Summary{
+		{Workload: "W2", Description: "large", Runs: scaling},
+		{Workload: "W1", Description: "small", Runs: []Run{{CPU: 40}}},
+	}
+	changed := func(workload string, percent float64) Comparison {
+		return Comparison{
+			Workload: workload,
+			Old:      &Interval{Center: 100},
+			New:      Interval{Center: 100 + percent},
+			Change:   &Interval{Low: percent - 5, Center: percent, High: percent + 5},
+		}
+	}
+	for _, test := range []struct {
+		summaries []*Summary
+		report    Report
+		want      string
+	}{
+		{workloads[:1], Report{},
+			"A decision takes 100 ns of CPU time. The throughput on 4 processors is 30.0 million decisions/s, 3.75 times that on 1."},
+		{workloads, Report{}, "A decision takes from 40.0 ns of CPU time for W1 (small) to 100 ns for W2 (large)."},
+		{files, Report{Comparisons: []Comparison{changed("", 250)}},
+			"new.json takes 3.50 times as long as old.json: 350 and 100 ns per decision."},
+		{files, Report{Comparisons: []Comparison{changed("", 2)}},
+			"new.json takes as long as old.json, within the noise: 102 and 100 ns per decision."},
+		{workloads, Report{Comparisons: []Comparison{changed("W2", 2), changed("W1", 20)}},
+			"These benchmarks are slower than the baseline: W1 (+20.0%)."},
+		{files, Report{Verdict: "within"}, "Passed."},
+	} {
+		test.report.Evidence.Require("Every run was measured").Observe("")
+		if got := test.report.Conclusion(test.summaries); got != test.want {
+			t.Errorf("got  %s\nwant %s", got, test.want)
+		}
+	}
+}
