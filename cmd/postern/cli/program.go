@@ -21,10 +21,13 @@ func RunProgram(g *Globals, command []string) error {
 
 // RunCommand runs a prepared program until it ends, and forwards signals to it meanwhile. It returns the
 // program's exit code as an error.
-func RunCommand(run *exec.Cmd) error {
+func RunCommand(run *exec.Cmd) error { return RunCommandWith(run, (*exec.Cmd).Start) }
+
+// RunCommandWith is like RunCommand, but lets a function start the program.
+func RunCommandWith(run *exec.Cmd, start func(*exec.Cmd) error) error {
 	signals := CatchSignals()
 	defer signal.Stop(signals)
-	if err := run.Start(); err != nil {
+	if err := start(run); err != nil {
 		return err
 	}
 	go Forward(signals, run.Process)

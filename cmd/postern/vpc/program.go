@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
-	"strings"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/internal/vpc/intercept"
@@ -31,7 +30,7 @@ type program struct {
 // the error is an intercept.Unavailable.
 func (p *program) start(connections intercept.Config) (err error) {
 	p.calls, err = intercept.Start(connections, func() error {
-		p.run.Env = append(p.trust.Environment(p.environment, ""), resolverVariables()...)
+		p.run.Env = append(p.trust.Environment(p.environment, ""), vpcclient.ResolverVariable(p.environment))
 		return p.run.Start()
 	})
 	return err
@@ -41,12 +40,6 @@ func (p *program) start(connections intercept.Config) (err error) {
 func (p *program) startWithProxy(address string) error {
 	p.run.Env = p.trust.Environment(p.environment, address)
 	return p.run.Start()
-}
-
-// resolverVariables returns variables that make resolver libraries query over TCP. Over UDP, some libraries
-// accept an answer only from the address that they queried.
-func resolverVariables() []string {
-	return []string{"RES_OPTIONS=" + strings.TrimSpace(os.Getenv("RES_OPTIONS")+" use-vc")}
 }
 
 // wait serves the program's connections until it ends, and returns its exit code.

@@ -139,7 +139,7 @@ func (n *network) withProxy(ctx context.Context, proxy *vpcclient.Proxy, warn fu
 func (n *network) trustEnvironment() []string {
 	// use-vc makes the C library send DNS queries over TCP. Queries are redirected, and over UDP some
 	// resolvers accept an answer only from the address that they asked.
-	return append(n.trust.Environment(nil, ""), "RES_OPTIONS=use-vc")
+	return append(n.trust.Environment(nil, ""), vpcclient.ResolverVariable(nil))
 }
 
 // close releases the network after the function's processes have exited.

@@ -3,13 +3,7 @@ package deployed
 import (
 	"cmp"
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
@@ -25,22 +19,19 @@ import (
 
 	"github.com/posternhq/postern/internal/aws/servicehost"
 	"github.com/posternhq/postern/internal/httpguard"
+	"github.com/posternhq/postern/internal/pki/memoryca"
 	"github.com/posternhq/postern/internal/vpc/vpcclient"
 )
 
 // services receives the requests that functions send to the host names of AWS's services, and passes them
 // to the cluster. It changes neither Host nor path, so signatures stay valid.
-//
-// Its certificates come from a CA of its own, whose key exists only in this process and which only
-// functions trust. The cluster's CA, which people add to their browsers, never signs for these names.
 type services struct {
 	proxy *httputil.ReverseProxy
 	// endpoint is the URL of the cluster's API.
 	endpoint  *url.URL
 	transport *http.Transport
-	ca        *x509.Certificate
-	// key is shared by the CA and all its certificates.
-	key *ecdsa.PrivateKey
+	// ca is trusted only by functions.
+	ca *memoryca.CA
 }
 
 // clusterHost is a placeholder host name in the URLs of requests to the cluster. It is never resolved,
@@ -57,7 +48,7 @@ func newServices(cfg Config) (*services, error) {
 		DisableCompression: true,
 		IdleConnTimeout:    time.Minute,
 	}}
-	if err := s.createCA(); err != nil {
+	if s.ca, err = memoryca.New("Postern CA for functions"); err != nil {
 		return nil, err
 	}
 	errorLog := slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug)
@@ -124,26 +115,6 @@ func (s *services) isCluster(ctx context.Context, to netip.AddrPort) bool {
 
 func (s *services) close() { s.transport.CloseIdleConnections() }
 
-func (s *services) createCA() (err error) {
-	if s.key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader); err != nil {
-		return err
-	}
-	template := &x509.Certificate{
-		Subject:               pkix.Name{CommonName: "Postern CA for functions"},
-		NotBefore:             time.Now().Add(-time.Hour),
-		NotAfter:              time.Now().AddDate(10, 0, 0),
-		KeyUsage:              x509.KeyUsageCertSign,
-		IsCA:                  true,
-		BasicConstraintsValid: true,
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, s.key.Public(), s.key)
-	if err != nil {
-		return err
-	}
-	s.ca, err = x509.ParseCertificate(der)
-	return err
-}
-
 // issueCertificate issues a certificate for the host name that a function asks for.
 func (s *services) issueCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	// A client sends no name if it connects to an IP address.
@@ -151,23 +122,7 @@ func (s *services) issueCertificate(hello *tls.ClientHelloInfo) (*tls.Certificat
 	if !servicehost.IsAWS(name) && !strings.HasSuffix("."+name, "."+s.endpoint.Hostname()) {
 		return nil, fmt.Errorf("%q is not a host name of AWS or of the cluster", name)
 	}
-	template := &x509.Certificate{
-		Subject:     pkix.Name{CommonName: "Postern"},
-		NotBefore:   s.ca.NotBefore,
-		NotAfter:    time.Now().Add(time.Hour),
-		KeyUsage:    x509.KeyUsageDigitalSignature,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
-	}
-	if address := net.ParseIP(name); address != nil {
-		template.IPAddresses = []net.IP{address}
-	} else {
-		template.DNSNames = []string{name}
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, s.ca, s.key.Public(), s.key)
-	if err != nil {
-		return nil, err
-	}
-	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: s.key}, nil
+	return s.ca.Issue(name)
 }
 
 // maxCA limits the size of the cluster's certificates.
@@ -189,5 +144,5 @@ func (s *services) trustedCAs(ctx context.Context) ([]byte, error) {
 		return nil, fmt.Errorf("GET /ca.pem: %s", response.Status)
 	}
 	cluster, err := io.ReadAll(io.LimitReader(response.Body, maxCA))
-	return append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.ca.Raw}), cluster...), err
+	return append(s.ca.PEM(), cluster...), err
 }

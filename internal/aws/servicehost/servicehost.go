@@ -18,7 +18,8 @@ const OriginHeader = "X-Postern-Origin"
 
 // domains lists the domains of AWS's services. The domain aws includes the dual-stack endpoints
 // under api.aws and the URLs of functions under on.aws.
-var domains = append(partition.Suffixes(), "aws", "amazonwebservices.com.cn", "amazoncognito.com")
+var domains = append(partition.Suffixes(), "aws", "amazonwebservices.com.cn", "amazoncognito.com",
+	"amazonwebservices.eu", "aws.ic.gov", "aws.scloud", "cloud-aws.adc-e.uk", "aws.hci.ic.gov", "signin.aws.amazon.com")
 
 // IsAWS reports whether a host name is in a domain of AWS's services.
 func IsAWS(name string) bool {

@@ -87,7 +87,7 @@ func (p *Proxy) openProxiedFlow(ctx context.Context, place Placement, d connectR
 
 // flowRegistrar returns the function that registers an intercepted connection, for intercept.Route.Follow.
 func (p *Proxy) flowRegistrar(ctx context.Context, where Where, to netip.AddrPort, simulated bool) func(*intercept.Conn) {
-	if p.cfg.Flows == nil || to.Addr() == servicesAddress {
+	if p.cfg.Flows == nil || to.Addr() == ServicesAddress {
 		return nil
 	}
 	return func(socket *intercept.Conn) {

@@ -2,6 +2,7 @@ package vpcclient
 
 import (
 	"context"
+	"log/slog"
 	"net/netip"
 	"slices"
 	"time"
@@ -25,7 +26,7 @@ func (p *Proxy) Intercept(ctx context.Context, where Where) intercept.Config {
 	others := &standIns{proxy: p, ctx: ctx, where: where, known: map[netip.AddrPort]netip.AddrPort{}}
 	return intercept.Config{
 		Logger: p.log,
-		Hidden: func(path string) bool { return slices.Contains(nameServices, path) },
+		Hidden: isNameService,
 		Failed: func(to netip.AddrPort, err error) {
 			failed := newFailure(dialKind(err), "connect to %s from %s: %w", to, where, err)
 			p.reportFailure(ctx, connectRequest{host: to.Addr().String(), port: to.Port()}, failed)
@@ -64,6 +65,30 @@ func (p *Proxy) Intercept(ctx context.Context, where Where) intercept.Config {
 	}
 }
 
+// InterceptServices returns the configuration for a program that stays in this machine's network. The host names that
+// isService selects resolve to ServicesAddress, and route decides on all TCP connections other than DNS queries. The
+// DNS relays run until ctx is done.
+func InterceptServices(
+	ctx context.Context, log *slog.Logger, isService func(name string) bool,
+	route func(to netip.AddrPort) (intercept.Route, bool, error),
+) intercept.Config {
+	p := &Proxy{cfg: Config{Network: netx.Host()}, log: log}
+	names := &nameservers{proxy: p, ctx: ctx, isService: isService, relays: map[netip.AddrPort]*relays{}}
+	return intercept.Config{
+		Logger: log,
+		Hidden: isNameService,
+		Route: func(network string, to netip.AddrPort) (intercept.Route, bool, error) {
+			switch {
+			case to.Port() == portDNS:
+				return names.routeQuery(network, unmapAddrPort(to))
+			case network == "tcp":
+				return route(unmapAddrPort(to))
+			}
+			return intercept.Route{}, false, nil
+		},
+	}
+}
+
 func unmapAddrPort(a netip.AddrPort) netip.AddrPort {
 	return netip.AddrPortFrom(a.Addr().Unmap(), a.Port())
 }
@@ -75,6 +100,8 @@ var nameServices = []string{
 	"/run/nscd/socket", "/var/run/nscd/socket",
 	"/run/systemd/resolve/io.systemd.Resolve", "/var/run/systemd/resolve/io.systemd.Resolve",
 }
+
+func isNameService(path string) bool { return slices.Contains(nameServices, path) }
 
 // routeToAPI makes a connection to the cluster's API come from the client's address in its VPC. That address tells the
 // node whose way out an AWS call takes, even inside TLS. It exists only on loopback.
@@ -99,7 +126,7 @@ func (p *Proxy) routeConnection(
 	ctx context.Context, where Where, to netip.AddrPort, others *standIns,
 ) (r intercept.Route, ok bool, err error) {
 	address := to.Addr()
-	if p.cfg.Services != nil && address == servicesAddress {
+	if p.cfg.Services != nil && address == ServicesAddress {
 		r, err = p.cfg.Services.routePort(to.Port())
 		return r, err == nil, err
 	}

@@ -27,6 +27,8 @@ type nameservers struct {
 	proxy *Proxy
 	ctx   context.Context
 	where Where
+	// isService is set if the program is in no simulated network. It selects the names that resolve to ServicesAddress.
+	isService func(name string) bool
 
 	mu sync.Mutex
 	// relays is keyed by the name server's original address.
@@ -70,7 +72,7 @@ func (n *nameservers) shouldRedirect(a netip.Addr) (bool, error) {
 	if isSystemNameserver(a) {
 		return true, nil
 	}
-	if !a.IsPrivate() {
+	if !a.IsPrivate() || n.isService != nil {
 		return false, nil
 	}
 	place, err := n.proxy.placementSince(n.ctx, n.where, time.Now().Add(-placementMaxAge))
@@ -187,6 +189,12 @@ func (n *nameservers) answerOrServfail(network string, original netip.AddrPort, 
 }
 
 func (n *nameservers) resolveQuery(network string, original netip.AddrPort, query []byte) ([]byte, error) {
+	if n.isService != nil {
+		if n.isService(normalizeName(questionName(query))) {
+			return answerForService(query)
+		}
+		return n.queryOriginalServer(network, original, query), nil
+	}
 	if n.proxy.cfg.Services != nil {
 		return n.resolveWithServices(network, original, query)
 	}

@@ -14,13 +14,13 @@ type Services struct {
 	HTTP, HTTPS netip.AddrPort
 }
 
-// servicesAddress is the address that the host names of services resolve to. It is on loopback, so a
+// ServicesAddress is the address that the host names of services resolve to. It is on loopback, so a
 // connection that escapes interception still can't leave the machine, and outside the ranges of VPCs.
-var servicesAddress = netip.AddrFrom4([4]byte{127, 0, 65, 1})
+var ServicesAddress = netip.AddrFrom4([4]byte{127, 0, 65, 1})
 
 const portHTTP = 80
 
-// routePort returns where a connection to servicesAddress leads.
+// routePort returns where a connection to ServicesAddress leads.
 func (s *Services) routePort(port uint16) (intercept.Route, error) {
 	switch port {
 	case portHTTP:
@@ -50,7 +50,7 @@ func answerForService(query []byte) ([]byte, error) {
 	if q := m.Questions[0]; q.Type == dnsmessage.TypeA {
 		m.Answers = []dnsmessage.Resource{{
 			Header: dnsmessage.ResourceHeader{Name: q.Name, Class: q.Class},
-			Body:   &dnsmessage.AResource{A: servicesAddress.As4()},
+			Body:   &dnsmessage.AResource{A: ServicesAddress.As4()},
 		}}
 	}
 	return m.Pack()
