@@ -13,10 +13,11 @@ import (
 
 // ownServers lists the files that may use net/http's server directly, each with its reason.
 var ownServers = map[string]string{
-	"internal/httpguard/server.go": "it creates the guarded servers",
-	"controlplane/listen.go":       "the gateway applies httpguard's checks per route",
-	"dataplane/balancer/http.go":   "load balancers serve users' applications, and answer browsers as AWS does",
-	"dataplane/listen/server.go":   "edges serve users' APIs, and answer browsers as AWS does",
+	"internal/httpguard/server.go":      "it creates the guarded servers",
+	"internal/sandbox/egress/egress.go": "a proxy serves every host name, and refuses the requests that a web page can send to it",
+	"controlplane/listen.go":            "the gateway applies httpguard's checks per route",
+	"dataplane/balancer/http.go":        "load balancers serve users' applications, and answer browsers as AWS does",
+	"dataplane/listen/server.go":        "edges serve users' APIs, and answer browsers as AWS does",
 }
 
 // TestGuardedListeners checks that HTTP servers come from internal/httpguard. A server that is created
