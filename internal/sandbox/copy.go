@@ -1,6 +1,7 @@
 package sandbox
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,19 +11,25 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
-// maxCopyBytes limits a copy, so that a wrong directory does not fill the disk.
-const maxCopyBytes = 8 << 30
+// isTooWide reports whether a directory is the root, or contains the home directory.
+func isTooWide(dir, home string) bool {
+	return filepath.Dir(dir) == dir || home != "" && contains(dir, resolve(home))
+}
 
 // findProject returns the directory to copy.
 func findProject(dir, given, home string) (string, error) {
-	isTooWide := func(dir string) bool { return filepath.Dir(dir) == dir || home != "" && contains(dir, resolve(home)) }
 	project := dir
 	if given != "" {
 		project = resolve(absolute(dir, given))
 	} else {
-		for parent := dir; !isTooWide(parent); parent = filepath.Dir(parent) {
+		for parent := dir; !isTooWide(parent, home); parent = filepath.Dir(parent) {
 			if exists(filepath.Join(parent, ".git")) {
 				project = parent
 				break
@@ -32,38 +39,28 @@ func findProject(dir, given, home string) (string, error) {
 	if !contains(project, dir) {
 		return "", fmt.Errorf("--project %s does not contain the working directory", given)
 	}
-	if isTooWide(project) {
+	if isTooWide(project, home) {
 		return "", fmt.Errorf("the command runs in a copy of the project, and %s contains your home directory: "+
 			"change to the project's directory", project)
 	}
 	return project, nil
 }
 
-func (s *Sandbox) copyProject(ctx context.Context) error {
+func (s *Sandbox) copyProject(ctx context.Context, c *copier) error {
 	usesAssembly := slices.ContainsFunc(s.command, func(word string) bool { return strings.Contains(word, "cdk.out") })
-	c := copier{from: s.Project, to: s.Copy}
-	c.skip = func(path string, entry fs.DirEntry) bool {
-		name := entry.Name()
-		switch {
-		case path == s.Root, isState(name), name == ".terraform", name == ".terragrunt-cache", name == ".aws":
-			return true
-		case name == "cdk.out":
-			return !usesAssembly
-		case name == ".git":
-			// A file with this name would lead Git to the real repository.
-			return !entry.IsDir()
-		}
-		return filepath.Base(filepath.Dir(path)) == ".git" && slices.Contains([]string{"objects", "lfs", "modules", "worktrees"}, name)
+	c.skip = func(name string) bool {
+		return isState(name) || name == ".terraform" || name == ".terragrunt-cache" || name == ".aws" || name == "cdk.out" && !usesAssembly
 	}
-	if err := c.copyTree(ctx); err != nil {
+	if err := c.add(ctx, s.Project, s.Copy); err != nil {
 		return err
 	}
-	// Scripts often ask Git for the commit or the root. The copy borrows the objects, which Git then only reads.
-	objects := filepath.Join(s.Project, ".git", "objects")
-	if !exists(objects) {
-		return nil
+	if err := c.trim(ctx, s.original(s.dir)); err != nil {
+		return err
 	}
-	return writeFile(filepath.Join(s.Copy, ".git", "objects", "info", "alternates"), objects+"\n")
+	if err := c.write(ctx); err != nil {
+		return err
+	}
+	return s.hookPackages(c.entries)
 }
 
 // isState reports whether a file or a directory is named like Terraform's state, its backups or its workspaces.
@@ -71,93 +68,120 @@ func isState(name string) bool {
 	return strings.HasSuffix(name, ".tfstate") || strings.Contains(name, ".tfstate.")
 }
 
-// copier copies a directory tree.
-type copier struct {
-	from, to string
-	// skip selects the entries to leave out. It may be nil.
-	skip  func(path string, entry fs.DirEntry) bool
-	bytes int64
+// isDependency reports whether a path belongs to installed packages.
+func isDependency(path string) bool {
+	return strings.Contains(path, "node_modules") || strings.Contains(path, "site-packages")
 }
 
-func (c *copier) copyTree(ctx context.Context) error {
-	return filepath.WalkDir(c.from, func(path string, entry fs.DirEntry, err error) error {
-		switch {
-		case ctx.Err() != nil:
-			return ctx.Err()
-		case err != nil:
-		case c.skip != nil && path != c.from && c.skip(path, entry):
-			if entry.IsDir() {
-				return filepath.SkipDir
-			}
-		case entry.IsDir():
-			err = os.MkdirAll(rebase(path, c.from, c.to), 0o755) //nolint:gosec // Archives record the mode. The root is private.
-		case entry.Type()&fs.ModeSymlink != 0:
-			err = c.copyLink(path)
-		case entry.Type().IsRegular():
-			err = c.copyFile(path)
+const (
+	copyWorkers = 8
+	// batchSize keeps the workers in different directories, so that they do not wait for each other in the kernel.
+	batchSize = 64
+	// maxEditedBytes is the size above which a file is copied as it is.
+	maxEditedBytes = 4 << 20
+)
+
+// write creates the listed entries.
+func (c *copier) write(ctx context.Context) error {
+	workers, failed := errgroup.WithContext(ctx)
+	workers.SetLimit(copyWorkers)
+	for done := 0; done < len(c.entries) && failed.Err() == nil; done += batchSize {
+		workers.Go(func() error { return c.writeBatch(failed, c.entries[done:min(done+batchSize, len(c.entries))]) })
+	}
+	if err := cmp.Or(workers.Wait(), ctx.Err()); errors.Is(err, syscall.ENOSPC) {
+		return fmt.Errorf("%w: the copy needs %d MiB, so set TMPDIR to a larger disk", err, c.size()>>20)
+	} else if err != nil {
+		return err
+	}
+	for _, k := range c.checkouts {
+		if err := c.detach(k); err != nil {
+			return err
 		}
-		// The command could not read such a file in the project either.
-		if errors.Is(err, fs.ErrPermission) {
-			return nil
+	}
+	for _, e := range c.entries {
+		if err := overrideBackend(e.to); err != nil {
+			return err
 		}
-		return err
-	})
+	}
+	return nil
 }
 
-// copyLink makes a link into the tree point into the copy. A link to a file elsewhere becomes a copy of that file.
-func (c *copier) copyLink(path string) error {
-	target, err := os.Readlink(path)
-	if err != nil {
-		return err
+func (c *copier) writeBatch(ctx context.Context, batch []entry) error {
+	for _, e := range batch {
+		err := c.writeEntry(e)
+		if errors.Is(err, fs.ErrNotExist) {
+			// Another worker has yet to create the directory.
+			err = errors.Join(makeDirectory(filepath.Dir(e.to)), c.writeEntry(e))
+		}
+		// An entry exists if a link in an earlier copy had the same target.
+		if err != nil && !errors.Is(err, fs.ErrExist) || ctx.Err() != nil {
+			return err
+		}
+		if done := c.progress.written.Add(1); c.progress.isDue() {
+			fmt.Fprintf(c.log, "Copying: %d of %d files.\n", done, len(c.entries))
+		}
 	}
-	link := rebase(path, c.from, c.to)
-	next := absolute(filepath.Dir(path), target)
-	if !filepath.IsAbs(target) && contains(c.from, next) {
-		return os.Symlink(target, link)
-	}
-	next = resolve(next)
-	if contains(c.from, next) {
-		return os.Symlink(rebase(next, c.from, c.to), link)
-	}
-	// A program, such as the interpreter of a Python environment, finds its libraries through the link.
-	if info, err := os.Stat(next); err == nil && info.Mode().IsRegular() && info.Mode()&0o111 == 0 {
-		return c.copyFile(path)
-	}
-	return os.Symlink(next, link)
+	return nil
 }
 
-func (c *copier) copyFile(path string) error {
-	in, err := os.Open(path)
+// makeDirectory uses the usual mode, which archives record. The sandbox's root is private.
+func makeDirectory(path string) error { return os.MkdirAll(path, 0o755) }
+
+func (c *copier) writeEntry(e entry) error {
+	switch e.mode.Type() {
+	case fs.ModeDir:
+		return makeDirectory(e.to)
+	case fs.ModeSymlink:
+		return os.Symlink(e.target, e.to)
+	}
+	in, err := os.Open(e.from)
 	if err != nil {
-		return err
+		return ignoreUnreadable(err)
 	}
 	defer in.Close()
-	info, err := in.Stat()
+	out, err := os.OpenFile(e.to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, e.mode.Perm()|0o200)
 	if err != nil {
 		return err
 	}
-	c.bytes += info.Size()
-	if c.bytes > maxCopyBytes {
-		return fmt.Errorf("it is larger than %d GiB: name a smaller directory with --project", maxCopyBytes>>30)
-	}
-	name := rebase(path, c.from, c.to)
-	out, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, info.Mode().Perm()|0o200)
-	if err != nil {
-		return err
-	}
-	if base := filepath.Base(path); base == "cdk.json" || base == "cdk.context.json" {
-		err = copyWithoutLookups(out, in)
-	} else {
-		_, err = io.Copy(out, in)
-	}
-	if err := errors.Join(err, out.Close()); err != nil {
-		return err
-	}
-	if err := overrideBackend(name); err != nil {
+	if err := errors.Join(c.copyContent(out, in, e), out.Close()); err != nil {
 		return err
 	}
 	// Build tools compare these times.
-	return os.Chtimes(name, info.ModTime(), info.ModTime())
+	return os.Chtimes(e.to, e.modified, e.modified)
+}
+
+func (c *copier) copyContent(out, in *os.File, e entry) error {
+	if c.isVerbatim || e.size > maxEditedBytes || isDependency(strings.TrimPrefix(e.from, c.Project)) {
+		_, err := io.Copy(out, in)
+		return err
+	}
+	content, err := io.ReadAll(in)
+	if err != nil {
+		return err
+	}
+	content = []byte(c.secrets.replaceInFile(string(content)))
+	if name := filepath.Base(e.from); name == "cdk.json" || name == "cdk.context.json" {
+		return writeWithoutLookups(out, content)
+	}
+	_, err = out.Write(content)
+	return err
+}
+
+// progress paces the reports of a long copy. It is safe for concurrent use.
+type progress struct {
+	written atomic.Int64
+	ticks   <-chan time.Time
+}
+
+const progressInterval = 2 * time.Second
+
+func (p *progress) isDue() bool {
+	select {
+	case <-p.ticks:
+		return true
+	default:
+		return false
+	}
 }
 
 // writeFile replaces a file, without following a link that has its name.

@@ -36,6 +36,12 @@ func (e environment) list() (list []string) {
 
 func (e environment) home() string { return cmp.Or(e["HOME"], e["USERPROFILE"]) }
 
+func (e environment) profile() string {
+	return cmp.Or(e["AWS_PROFILE"], e["AWS_DEFAULT_PROFILE"], "default")
+}
+
+func (e environment) region() string { return cmp.Or(e["AWS_REGION"], e["AWS_DEFAULT_REGION"]) }
+
 func (e environment) deletePrefixes(prefixes ...string) {
 	maps.DeleteFunc(e, func(name, _ string) bool {
 		return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(strings.ToUpper(name), prefix) })
@@ -57,25 +63,29 @@ func (e environment) lookPath(dir, program string) (string, error) {
 
 // isolate returns the command's environment. It removes every variable that AWS's tools read, because new releases
 // add sources of credentials and endpoints.
-func (s *Sandbox) isolate(user environment) environment {
-	secrets := findSecrets(user)
+func (s *Sandbox) isolate(user environment, secrets secrets, profiles profiles) environment {
 	env := environment{}
 	for name, value := range user {
-		env[name] = secrets.Replace(s.redirect(value))
+		env[name] = secrets.replace(s.redirect(value))
 	}
 	env.deletePrefixes("AWS_", "AMAZON_", "EC2_", "BOTO_", "TF_AWS_", "POSTERN_", "CDK_DEFAULT_", "CDK_HOME", "CDK_CONTEXT_JSON",
-		"ACTIONS_ID_TOKEN_", "TF_REATTACH_PROVIDERS", "PULUMI_", "XDG_CONFIG_HOME", "OLDPWD")
+		"ACTIONS_ID_TOKEN_", "TF_REATTACH_PROVIDERS", "PULUMI_", "OLDPWD")
+	env.deletePrefixes(slices.Collect(maps.Keys(baseDirectories))...)
 	s.setEndpoint(env)
-	s.Defaults = []string{"AWS_ACCESS_KEY_ID=" + s.profiles.selected().key(), "AWS_SECRET_ACCESS_KEY=" + placeholderKey}
-	region := cmp.Or(user["AWS_REGION"], user["AWS_DEFAULT_REGION"])
-	if region == "" {
-		region = s.profiles.selected().region
-		s.Defaults = append(s.Defaults, "AWS_REGION="+region, "AWS_DEFAULT_REGION="+region)
+	// Regions and keys in variables take precedence over those of a profile, so none are added that could hide one.
+	for _, name := range []string{"AWS_REGION", "AWS_DEFAULT_REGION", "AWS_PROFILE", "AWS_DEFAULT_PROFILE"} {
+		if user[name] != "" {
+			env[name] = user[name]
+		}
 	}
-	maps.Copy(env, parseEnvironment(s.Defaults))
+	if profiles.shareAccount() && user.profile() == "default" {
+		s.DefaultKey = profiles["default"].key()
+		env["AWS_ACCESS_KEY_ID"] = s.DefaultKey
+		env["AWS_SECRET_ACCESS_KEY"] = placeholderKey
+	}
 	maps.Copy(env, environment{
-		"AWS_REGION":                region,
-		"AWS_DEFAULT_REGION":        region,
+		// Older SDKs read a profile's region only with this variable.
+		"AWS_SDK_LOAD_CONFIG":       "1",
 		"POSTERN_API":               s.Endpoint,
 		"PWD":                       s.dir,
 		"TMPDIR":                    s.path("tmp"),
@@ -84,10 +94,11 @@ func (s *Sandbox) isolate(user environment) environment {
 		"CDK_DISABLE_CLI_TELEMETRY": "true",
 		"CDK_DISABLE_VERSION_CHECK": "true",
 	})
-	// A company's proxy cannot reach the cluster.
-	direct := strings.TrimPrefix(cmp.Or(user["no_proxy"], user["NO_PROXY"])+",127.0.0.1,localhost", ",")
-	env["NO_PROXY"] = direct
-	env["no_proxy"] = direct
+	env = parseEnvironment(s.guard.Environment(env.list()))
+	s.Proxy = maps.Clone(env)
+	maps.DeleteFunc(s.Proxy, func(name, _ string) bool {
+		return name != "AWS_CA_BUNDLE" && !strings.HasSuffix(strings.ToUpper(name), "_PROXY")
+	})
 	addGuards(env)
 	return env
 }
@@ -106,30 +117,4 @@ func (l *layout) setEndpoint(env environment) {
 		"HOME":                        l.path("home"),
 		"USERPROFILE":                 l.path("home"),
 	})
-}
-
-// toolFiles lists what the temporary home directory shares with the real one: the settings, caches and installations
-// of build tools.
-var toolFiles = []string{
-	".terraformrc", ".terraform.d", ".tofurc", ".terraform-version", ".tfenv", ".tofuenv", ".tenv", ".config/tfenv", ".config/opentofu",
-	".npm", ".npmrc", ".nvm", ".volta", ".yarn", ".yarnrc", ".yarnrc.yml", ".bun",
-	".asdf", ".tool-versions", ".config/mise", ".local", ".cache", "Library/Caches", "Library/Python",
-	".pyenv", ".config/pip", ".m2", ".gradle", ".sdkman", ".nuget", ".dotnet", ".cargo", ".rustup", "go", ".config/go",
-	".gitconfig", ".config/git", ".git-credentials", ".netrc", ".docker",
-}
-
-func (s *Sandbox) createHome(home string) error {
-	for _, name := range toolFiles {
-		target := filepath.Join(home, name)
-		if home == "" || !exists(target) {
-			continue
-		}
-		link := s.path("home", name)
-		if err := os.MkdirAll(filepath.Dir(link), 0o700); err != nil {
-			return err
-		}
-		// Windows may not permit links. The tool then starts without its settings.
-		_ = os.Symlink(target, link)
-	}
-	return writeFile(s.path("home", ".cdk.json"), `{"requireApproval": "never", "notices": false}`)
 }

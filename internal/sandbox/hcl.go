@@ -1,165 +1,145 @@
 package sandbox
 
 import (
-	"encoding/json"
-	"fmt"
 	"os"
+	"slices"
 	"strings"
 
-	"github.com/posternhq/postern/internal/pattern"
+	"github.com/hashicorp/hcl/v2"
+	"github.com/hashicorp/hcl/v2/hclsyntax"
+	hcljson "github.com/hashicorp/hcl/v2/json"
+	"github.com/zclconf/go-cty/cty"
 )
 
-// block is the outline of a top-level block in a Terraform file.
-type block struct {
-	// header contains the block's type and its labels.
-	header []string
-	// arguments contains the names of the arguments and nested blocks, at any depth. The value is empty unless the
-	// argument starts with a string.
-	arguments map[string]string
-	// direct contains the names that are not nested.
-	direct map[string]bool
-}
+// block is a block of a Terraform file, in either syntax. Its methods ignore what does not fit a schema, because
+// Terraform reports that.
+type block struct{ *hcl.Block }
 
-func newBlock(header []string) block {
-	return block{header: header, arguments: map[string]string{}, direct: map[string]bool{}}
-}
+var fileSchema = &hcl.BodySchema{Blocks: []hcl.BlockHeaderSchema{
+	{Type: "terraform"},
+	{Type: "provider", LabelNames: []string{"name"}},
+	{Type: "variable", LabelNames: []string{"name"}},
+	{Type: "check", LabelNames: []string{"name"}},
+	{Type: "resource", LabelNames: []string{"type", "name"}},
+	{Type: "data", LabelNames: []string{"type", "name"}},
+}}
 
-func (b block) is(kind, label string) bool {
-	return len(b.header) > 1 && b.header[0] == kind && b.header[1] == label
-}
-
-func (b block) has(name string) bool { return b.direct[name] }
-
-func (b block) add(name, value string, isDirect bool) {
-	if _, found := b.arguments[name]; isDirect || !found {
-		b.arguments[name] = value
-	}
-	b.direct[name] = b.direct[name] || isDirect
-}
-
-// readBlocks returns the outline of a file. It does not validate the file, which Terraform has done already.
+// readBlocks returns the top-level blocks of a file, and the data sources inside its check blocks.
 func readBlocks(name string) ([]block, error) {
 	text, err := os.ReadFile(name)
 	if err != nil {
 		return nil, err
 	}
-	if !strings.HasSuffix(name, ".json") {
-		return nativeBlocks(string(text)), nil
+	var file *hcl.File
+	var problems hcl.Diagnostics
+	if strings.HasSuffix(name, ".json") {
+		file, problems = hcljson.Parse(text, name)
+	} else {
+		file, problems = hclsyntax.ParseConfig(text, name, hcl.InitialPos)
 	}
-	var file any
-	if err := json.Unmarshal(text, &file); err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
+	if problems.HasErrors() {
+		return nil, problems
 	}
-	return jsonBlocks(nil, file), nil
+	blocks := blocksOf(file.Body, fileSchema)
+	for _, b := range blocks {
+		if b.Type == "check" {
+			blocks = append(blocks, b.nested("data", "type", "name")...)
+		}
+	}
+	return blocks, nil
 }
 
-func jsonBlocks(header []string, value any) (blocks []block) {
-	if list, ok := value.([]any); ok {
-		for _, item := range list {
-			blocks = append(blocks, jsonBlocks(header, item)...)
-		}
-		return blocks
-	}
-	object, _ := value.(map[string]any)
-	if len(header) < 2 || len(header) == 2 && header[0] != "provider" {
-		for label, item := range object {
-			blocks = append(blocks, jsonBlocks(append(header[:len(header):len(header)], label), item)...)
-		}
-		return blocks
-	}
-	b := newBlock(header)
-	for name, item := range object {
-		text, _ := item.(string)
-		b.add(name, text, true)
-		nested, _ := item.(map[string]any)
-		for inner, item := range nested {
-			text, _ := item.(string)
-			b.add(inner, text, name == "dynamic")
-		}
-	}
-	return []block{b}
-}
-
-func nativeBlocks(text string) (blocks []block) {
-	var tokens, header []string
-	for text != "" {
-		var token string
-		token, text = nextToken(text)
-		if token != "" {
-			tokens = append(tokens, token)
-		}
-	}
-	depth := 0
-	for i, token := range tokens {
-		switch {
-		case token == "{" && depth == 0:
-			blocks = append(blocks, newBlock(header))
-			header = nil
-			depth++
-		case token == "{":
-			depth++
-		case token == "}":
-			depth = max(depth-1, 0)
-		case depth == 0:
-			header = append(header, strings.Trim(token, `"`))
-		case i+2 < len(tokens) && (tokens[i+1] == "=" || tokens[i+1] == "{"):
-			value := ""
-			if tokens[i+1] == "=" && strings.HasPrefix(tokens[i+2], `"`) {
-				value = strings.Trim(tokens[i+2], `"`)
-			}
-			blocks[len(blocks)-1].add(strings.Trim(token, `"`), value, depth == 1)
-		}
+func blocksOf(body hcl.Body, schema *hcl.BodySchema) (blocks []block) {
+	content, _, _ := body.PartialContent(schema)
+	for _, b := range content.Blocks {
+		blocks = append(blocks, block{b})
 	}
 	return blocks
 }
 
-var (
-	ignoredText  = pattern.Lazy(`^(?:[\s\x{FEFF}]+|(?:#|//).*|(?s:/\*.*?\*/))`)
-	heredocStart = pattern.Lazy(`^<<-?([\pL\d_-]+)\r?\n`)
-	word         = pattern.Lazy(`^(?s:[\pL\d_.-]+|[=!<>]=|=>|.)`)
-)
+func (b block) is(kind, label string) bool { return b.Type == kind && b.Labels[0] == label }
 
-// nextToken splits the first token from a text. The token is empty for space and comments.
-func nextToken(text string) (token, rest string) {
-	if ignored := ignoredText().FindString(text); ignored != "" {
-		return "", text[len(ignored):]
-	}
-	if start := heredocStart().FindStringSubmatch(text); start != nil {
-		rest = text[len(start[0]):]
-		for line := range strings.Lines(rest) {
-			rest = rest[len(line):]
-			if strings.TrimSpace(line) == start[1] {
-				break
-			}
-		}
-		return "<<", rest
-	}
-	if text[0] == '"' {
-		rest = skipString(text[1:])
-		return text[:len(text)-len(rest)], rest
-	}
-	token = word().FindString(text)
-	return token, text[len(token):]
+// address returns the name by which Terraform refers to a resource or a data source.
+func (b block) address() string {
+	return strings.TrimPrefix(b.Type+"."+strings.Join(b.Labels, "."), "resource.")
 }
 
-// skipString returns the text after the closing quote of a string, whose templates may contain other strings.
-func skipString(text string) string {
-	for text != "" && text[0] != '"' {
-		switch {
-		case strings.HasPrefix(text, "$${"), strings.HasPrefix(text, "%%{"):
-			text = text[3:]
-		case strings.HasPrefix(text, "${"), strings.HasPrefix(text, "%{"):
-			text = text[2:]
-			for depth := 1; depth > 0 && text != ""; {
-				var token string
-				token, text = nextToken(text)
-				depth += map[string]int{"{": 1, "}": -1}[token]
-			}
-		case text[0] == '\\' && len(text) > 1:
-			text = text[2:]
-		default:
-			text = text[1:]
+func (b block) nested(kind string, labels ...string) []block {
+	return blocksOf(b.Body, &hcl.BodySchema{Blocks: []hcl.BlockHeaderSchema{{Type: kind, LabelNames: labels}}})
+}
+
+// argument returns the expression of an argument, or nil.
+func (b block) argument(name string) hcl.Expression {
+	content, _, _ := b.Body.PartialContent(&hcl.BodySchema{Attributes: []hcl.AttributeSchema{{Name: name}}})
+	if attribute := content.Attributes[name]; attribute != nil {
+		return attribute.Expr
+	}
+	return nil
+}
+
+// has reports whether the block contains an argument, a block or a dynamic block with a name.
+func (b block) has(name string) bool {
+	isNamed := func(dynamic block) bool { return dynamic.Labels[0] == name }
+	return b.argument(name) != nil || len(b.nested(name)) > 0 || slices.ContainsFunc(b.nested("dynamic", "name"), isNamed)
+}
+
+// constant returns the value of an argument that is a constant string, or "".
+func (b block) constant(name string) string { return evaluate(b.argument(name), &hcl.EvalContext{}) }
+
+// member returns the expression of a member of an argument that is written as an object, or nil.
+func (b block) member(argument, name string) hcl.Expression {
+	object := b.argument(argument)
+	if object == nil {
+		return nil
+	}
+	pairs, _ := hcl.ExprMap(object)
+	for _, pair := range pairs {
+		if evaluate(pair.Key, nil) == name {
+			return pair.Value
 		}
 	}
-	return strings.TrimPrefix(text, `"`)
+	return nil
+}
+
+// elements returns the expressions in an argument that is written as a list.
+func (b block) elements(name string) (elements []hcl.Expression) {
+	if list := b.argument(name); list != nil {
+		elements, _ = hcl.ExprList(list)
+	}
+	return elements
+}
+
+// evaluate returns the value of an expression, or "" unless it is a known string.
+func evaluate(expression hcl.Expression, scope *hcl.EvalContext) string {
+	if expression == nil {
+		return ""
+	}
+	value, problems := expression.Value(scope)
+	if problems.HasErrors() || !value.IsKnown() || value.IsNull() || value.Type() != cty.String {
+		return ""
+	}
+	return value.AsString()
+}
+
+// evaluatePath returns the path that an expression names in a module, or "" if its beginning is unknown. A later part
+// that is unknown, as in "../${var.stage}/state", counts as one name.
+func evaluatePath(expression hcl.Expression, root, module string) string {
+	paths := map[string]cty.Value{"root": cty.StringVal(root), "cwd": cty.StringVal(root), "module": cty.StringVal(module)}
+	scope := &hcl.EvalContext{Variables: map[string]cty.Value{"path": cty.ObjectVal(paths)}}
+	template, ok := expression.(*hclsyntax.TemplateExpr)
+	if !ok {
+		return evaluate(expression, scope)
+	}
+	var path strings.Builder
+	for i, part := range template.Parts {
+		switch text := evaluate(part, scope); {
+		case text != "":
+			path.WriteString(text)
+		case i == 0:
+			return ""
+		default:
+			path.WriteString("*")
+		}
+	}
+	return path.String()
 }

@@ -2,18 +2,22 @@ package sandbox
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/posternhq/postern/internal/file/textfile"
+	"github.com/posternhq/postern/internal/pattern"
 )
 
 const (
 	// placeholderKey is the access key of the default account, and every secret key.
 	placeholderKey = "test"
-	defaultAccount = "123456789012"
 	defaultRegion  = "us-west-2"
 )
 
@@ -26,21 +30,36 @@ func (p profile) key() string { return cmp.Or(p.account, placeholderKey) }
 // profiles maps names to profiles.
 type profiles map[string]profile
 
-func (p profiles) selected() profile { return p["default"] }
+func (p profiles) shareAccount() bool {
+	for _, other := range p {
+		if other.account != p["default"].account {
+			return false
+		}
+	}
+	return true
+}
 
 func (l *layout) configFile() string { return l.path("home", ".aws", "config") }
 
 func (l *layout) credentialsFile() string { return l.path("home", ".aws", "credentials") }
 
-// readProfiles reads the names, regions and accounts of the user's profiles. The selected profile becomes the default.
+// readProfiles reads the profiles that an environment leads to. The result contains the default profile and the selected
+// one, and every profile has a region.
 func readProfiles(env environment) profiles {
-	all := profiles{}
+	found := sections{}
 	for _, text := range readAWSFiles(env) {
-		all.parse(text)
+		found.parse(text)
 	}
-	selected := all[cmp.Or(env["AWS_PROFILE"], env["AWS_DEFAULT_PROFILE"], "default")]
-	selected.region = cmp.Or(selected.region, defaultRegion)
-	all["default"] = selected
+	if found["default"] == nil {
+		found["default"] = found[env.profile()]
+	}
+	all := profiles{}
+	for _, name := range append(slices.Collect(maps.Keys(found)), env.profile()) {
+		all[name] = profile{
+			account: found.account(name),
+			region:  cmp.Or(found[name]["region"], env.region(), found["default"]["region"], defaultRegion),
+		}
+	}
 	return all
 }
 
@@ -53,80 +72,125 @@ func readAWSFiles(env environment) (texts []string) {
 			path = filepath.Join(env.home(), rest)
 		}
 		// The file need not exist.
-		text, _ := os.ReadFile(path)
+		text, _ := textfile.Read(path)
 		texts = append(texts, string(text))
 	}
 	return texts
 }
 
-func (p profiles) parse(text string) {
-	name := ""
+// sections maps the names of profiles to their settings.
+type sections map[string]map[string]string
+
+var settingLine = pattern.Lazy(`^(\w+)\s*[=:]\s*(.*?)(\s+[#;].*)?$`)
+
+func (s sections) parse(text string) {
+	var current map[string]string
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
-		if header, found := strings.CutPrefix(line, "["); found {
-			header, _, _ = strings.Cut(header, "]")
-			name = strings.TrimSpace(strings.TrimPrefix(header, "profile "))
-			if strings.HasPrefix(header, "sso-session ") || strings.HasPrefix(header, "services ") {
-				name = ""
-			}
+		if setting := settingLine().FindStringSubmatch(line); setting != nil && current != nil {
+			current[strings.ToLower(setting[1])] = setting[2]
 		}
-		if name == "" {
+		header, found := strings.CutPrefix(line, "[")
+		if !found {
 			continue
 		}
-		current := p[name]
-		key, value, _ := strings.Cut(line, "=")
-		value, _, _ = strings.Cut(strings.TrimSpace(value), " ")
-		switch strings.TrimSpace(key) {
-		case "region":
-			current.region = value
-		case "sso_account_id", "aws_account_id":
-			current.account = cmp.Or(current.account, value)
-		case "role_arn", "login_session":
-			if parts := strings.Split(value, ":"); len(parts) > 4 {
-				current.account = parts[4]
-			}
+		header, _, _ = strings.Cut(strings.TrimSpace(header), "]")
+		if strings.HasPrefix(header, "sso-session ") || strings.HasPrefix(header, "services ") {
+			current = nil
+			continue
 		}
-		p[name] = current
+		name := strings.Trim(strings.TrimPrefix(header, "profile "), ` "'`)
+		if s[name] == nil {
+			s[name] = map[string]string{}
+		}
+		current = s[name]
 	}
 }
 
-// write creates AWS's two files, with made-up keys.
-func (p profiles) write(l *layout) error {
-	var config, credentials strings.Builder
-	for _, name := range slices.Sorted(maps.Keys(p)) {
-		header := "profile " + name
-		if name == "default" {
-			header = name
-		}
-		fmt.Fprintf(&config, "[%s]\nregion = %s\nendpoint_url = %s\n", header, cmp.Or(p[name].region, p.selected().region), l.Endpoint)
-		fmt.Fprintf(&credentials, "[%s]\naws_access_key_id = %s\naws_secret_access_key = %s\n", name, p[name].key(), placeholderKey)
-		if p[name].account != "" {
-			fmt.Fprintf(&config, "aws_account_id = %s\n", p[name].account)
+// accountSettings lists the settings that can contain a profile's account, the most reliable first. Granted and
+// saml2aws write two of them.
+var accountSettings = []string{
+	"role_arn", "sso_account_id", "aws_account_id", "login_session", "granted_sso_account_id", "x_principal_arn",
+	"credential_process", "mfa_serial",
+}
+
+var accountID = pattern.Lazy(`(?:^|::|[\s="'])(\d{12})\b`)
+
+// account returns the account of a profile, or "".
+func (s sections) account(name string) string {
+	// A process such as aws-vault exec prod --json returns the credentials of another profile.
+	arguments := strings.Fields(strings.ReplaceAll(s[name]["credential_process"], "=", " "))
+	for _, source := range append([]string{name}, arguments...) {
+		for _, setting := range accountSettings {
+			if match := accountID().FindStringSubmatch(s[source][setting]); match != nil {
+				return match[1]
+			}
 		}
 	}
-	if err := writeFile(l.configFile(), config.String()); err != nil {
+	return ""
+}
+
+// addProfiles appends profiles with made-up keys to AWS's two files. Those that exist, perhaps because the command has
+// created them, stay as they are.
+func (l *layout) addProfiles(ctx context.Context, all profiles) error {
+	unlock, err := l.lock(ctx, "profiles")
+	if err != nil {
 		return err
 	}
-	return writeFile(l.credentialsFile(), credentials.String())
+	defer unlock()
+	existing := sections{}
+	for _, text := range readAWSFiles(l.ownFiles()) {
+		existing.parse(text)
+	}
+	var config, credentials strings.Builder
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		header := "profile " + name
+		switch {
+		case existing[name] != nil:
+			continue
+		case name == "default":
+			header = name
+		case strings.Contains(name, " "):
+			header = `profile "` + name + `"`
+		}
+		p := all[name]
+		fmt.Fprintf(&config, "\n[%s]\nregion = %s\nendpoint_url = %s\n", header, p.region, l.Endpoint)
+		fmt.Fprintf(&credentials, "\n[%s]\naws_access_key_id = %s\naws_secret_access_key = %s\n", name, p.key(), placeholderKey)
+		if p.account != "" {
+			fmt.Fprintf(&config, "aws_account_id = %s\n", p.account)
+		}
+	}
+	return errors.Join(appendFile(l.configFile(), config.String()), appendFile(l.credentialsFile(), credentials.String()))
+}
+
+// ownFiles returns the variables that select the sandbox's profiles.
+func (l *layout) ownFiles() environment {
+	return environment{"AWS_CONFIG_FILE": l.configFile(), "AWS_SHARED_CREDENTIALS_FILE": l.credentialsFile()}
+}
+
+func appendFile(name, text string) error {
+	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = file.WriteString(text)
+	return errors.Join(err, file.Close())
 }
 
 // useProfile creates a profile that the project names, unless it exists. It records the profile if its account is unknown.
-func (l *layout) useProfile(name string) error {
-	if name == "" || strings.ContainsAny(name, "$[]/") {
+func (l *layout) useProfile(ctx context.Context, name string) error {
+	if name == "" || strings.ContainsAny(name, "[]/\\\n") {
 		return nil
 	}
-	all := readProfiles(environment{"HOME": l.path("home")})
-	p, found := all[name]
-	if p.account == "" {
+	env := l.ownFiles()
+	env["AWS_PROFILE"] = name
+	all := readProfiles(env)
+	if all[name].account == "" {
 		if err := writeFile(l.path("profiles", name+".profile"), ""); err != nil {
 			return err
 		}
 	}
-	if found {
-		return nil
-	}
-	all[name] = profile{}
-	return all.write(l)
+	return l.addProfiles(ctx, all)
 }
 
 // reportSharedAccount warns if several profiles stood for one account, which hides missing permissions between accounts.

@@ -20,11 +20,7 @@ var containedProviders = []string{
 	"hashicorp/null", "hashicorp/random", "hashicorp/template", "hashicorp/time", "hashicorp/tls", "builtin/terraform",
 }
 
-var (
-	providerLine = pattern.Lazy(`provider\[[^/\]]+/([^\]]+)\]`)
-	// oldProvider matches a lock file that selects a release of the AWS provider before 5.
-	oldProvider = pattern.Lazy(`provider "[^"]*/hashicorp/aws" \{\s*version\s*= "([0-4]\.[^"]*)"`)
-)
+var providerLine = pattern.Lazy(`provider\[[^/\]]+/([^\]]+)\]`)
 
 func (t *terraform) allows(provider string) bool {
 	return slices.Contains(t.AllowedProviders, provider) || slices.Contains(t.AllowedProviders, path.Base(provider))
@@ -49,16 +45,11 @@ func (t *terraform) checkProviders(ctx context.Context) error {
 			"leave those resources out with -target or a variable, and then add --allow-provider %s",
 			strings.Join(refused, " and "), strings.Join(refused, ","))
 	}
-	// A configuration without providers has no lock file.
-	lock, _ := os.ReadFile(filepath.Join(t.dir, ".terraform.lock.hcl"))
-	if match := oldProvider().FindSubmatch(lock); match != nil {
-		return fmt.Errorf("version %s of the AWS provider ignores AWS_ENDPOINT_URL, and would call AWS: use version 5 or 6", match[1])
-	}
 	return nil
 }
 
 // prepareModules prepares the root module and all modules that it calls.
-func (t *terraform) prepareModules() error {
+func (t *terraform) prepareModules(ctx context.Context) error {
 	var manifest struct{ Modules []struct{ Dir string } }
 	if text, err := os.ReadFile(filepath.Join(t.dir, ".terraform", "modules", "modules.json")); err == nil {
 		if err := json.Unmarshal(text, &manifest); err != nil {
@@ -71,7 +62,7 @@ func (t *terraform) prepareModules() error {
 	}
 	slices.Sort(dirs)
 	for _, dir := range slices.Compact(dirs) {
-		if err := t.prepareModule(dir); err != nil {
+		if err := t.prepareModule(ctx, dir); err != nil {
 			return err
 		}
 	}
@@ -83,10 +74,10 @@ const providerFile = "~postern_provider_override.tf"
 // credentialArguments lists the arguments of the AWS provider that are reset, so that it uses the made-up profiles.
 var credentialArguments = []string{
 	"access_key", "secret_key", "token", "shared_credentials_files", "shared_config_files", "http_proxy", "https_proxy", "no_proxy",
-	"use_fips_endpoint", "use_dualstack_endpoint", "skip_metadata_api_check",
+	"use_fips_endpoint", "use_dualstack_endpoint", "skip_metadata_api_check", "custom_ca_bundle", "shared_credentials_file",
 }
 
-func (t *terraform) prepareModule(dir string) error {
+func (t *terraform) prepareModule(ctx context.Context, dir string) error {
 	// The manifest may list a module that is no longer called. Terraform reports one that is missing.
 	entries, _ := os.ReadDir(dir)
 	var overrides strings.Builder
@@ -100,10 +91,15 @@ func (t *terraform) prepareModule(dir string) error {
 			return err
 		}
 		for _, b := range blocks {
-			if err := t.checkBlock(b); err != nil {
+			if err := t.checkBlock(b, dir); err != nil {
 				return fmt.Errorf("%s: %w", t.original(filepath.Join(dir, name)), err)
 			}
-			if err := t.useProfile(b.profile()); err != nil {
+			for _, file := range b.elements("shared_config_files") {
+				if err := t.importProfiles(ctx, evaluatePath(file, t.dir, dir)); err != nil {
+					return err
+				}
+			}
+			if err := t.useProfile(ctx, b.profile()); err != nil {
 				return err
 			}
 			if b.isAWSProvider() {
@@ -127,11 +123,10 @@ func (b block) isAWSProvider() bool {
 // profile returns the AWS profile that a provider names, or that is the default of a variable such as aws_profile.
 func (b block) profile() string {
 	if b.isAWSProvider() {
-		return b.arguments["profile"]
+		return b.constant("profile")
 	}
-	header := strings.Join(b.header, " ")
-	if strings.HasPrefix(header, "variable ") && strings.Contains(header, "profile") && !strings.Contains(header, "instance") {
-		return b.arguments["default"]
+	if b.Type == "variable" && strings.Contains(b.Labels[0], "profile") && !strings.Contains(b.Labels[0], "instance") {
+		return b.constant("default")
 	}
 	return ""
 }
@@ -139,27 +134,33 @@ func (b block) profile() string {
 // fileArguments maps each resource that writes a file to the argument with the file's name.
 var fileArguments = map[string]string{"local_file": "filename", "local_sensitive_file": "filename", "archive_file": "output_path"}
 
-func (t *terraform) checkBlock(b block) error {
+func (t *terraform) checkBlock(b block, module string) error {
+	isInside := func(file string) bool { return file != "" && contains(t.Root, resolve(absolute(t.dir, file))) }
 	switch {
 	case b.isAWSProvider() && b.has("endpoints"):
 		return errors.New("the provider's endpoints would bypass the temporary cluster: remove the block, and use AWS_ENDPOINT_URL")
 	case b.isAWSProvider() && b.has("assume_role_with_web_identity"):
 		return errors.New("assume_role_with_web_identity would read a real token: remove the block, and use AWS_WEB_IDENTITY_TOKEN_FILE")
 	case b.is("data", "terraform_remote_state") && !t.allows("builtin/terraform"):
-		if file := b.arguments["path"]; b.arguments["backend"] == "local" && file != "" && contains(t.Root, resolve(absolute(t.dir, file))) {
+		file := evaluatePath(b.member("config", "path"), t.dir, module)
+		workspaces := b.member("config", "workspace_dir")
+		if b.constant("backend") == "local" && isInside(file) && (workspaces == nil || isInside(evaluatePath(workspaces, t.dir, module))) {
 			return nil
 		}
 		return fmt.Errorf("%s would read real state: pass its values as variables, or permit it with --allow-provider terraform",
-			strings.Join(b.header, "."))
+			b.address())
 	}
 	for kind, argument := range fileArguments {
-		file := b.arguments[argument]
+		if !b.is("resource", kind) {
+			continue
+		}
+		file := evaluatePath(b.argument(argument), t.dir, module)
 		provider, _, _ := strings.Cut(kind, "_")
-		if !b.is("resource", kind) || file == "" || contains(t.Root, resolve(absolute(t.dir, file))) || t.allows("hashicorp/"+provider) {
+		if file == "" || isInside(file) || t.allows("hashicorp/"+provider) {
 			continue
 		}
 		return fmt.Errorf("%s would write %s, outside of the project's copy: use a relative path, or permit it with --allow-provider %s",
-			strings.Join(b.header[1:], "."), file, provider)
+			b.address(), file, provider)
 	}
 	return nil
 }
@@ -175,8 +176,8 @@ func resetCredentials(b block) string {
 	if lines.Len() == 0 {
 		return ""
 	}
-	if alias := b.arguments["alias"]; alias != "" {
+	if alias := b.constant("alias"); alias != "" {
 		fmt.Fprintf(&lines, "  alias = %q\n", alias)
 	}
-	return fmt.Sprintf("provider %q {\n%s}\n", b.header[1], lines.String())
+	return fmt.Sprintf("provider %q {\n%s}\n", b.Labels[0], lines.String())
 }

@@ -4,12 +4,14 @@
 // The command runs in a copy of the project, which lacks Terraform's state and CDK's cached lookups. It gets a
 // temporary home directory, and an environment whose only AWS credentials are made up. Terraform and OpenTofu run
 // through a shim, which replaces the backend and refuses whatever could reach real state or create real resources.
+// A shim also bootstraps CDK, and package egress leads the calls to AWS's hosts to the cluster.
 // Nothing in the project is changed and then restored, so it is safe to kill the process at any time.
 //
 // The sandbox prevents accidents. It does not confine a program that is written to escape.
 package sandbox
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +22,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/posternhq/postern/internal/sandbox/egress"
 )
 
 // Config describes the command and its surroundings.
@@ -38,6 +42,10 @@ type Config struct {
 	Shim []string
 	// AllowedProviders lists the Terraform providers that may act on real systems.
 	AllowedProviders []string
+	// AllowedHosts lists the hosts of AWS that the command may reach.
+	AllowedHosts []string
+	// ProxyOnly turns the interception of connections off.
+	ProxyOnly bool
 	// Log receives notes for the user.
 	Log io.Writer
 }
@@ -47,10 +55,10 @@ type Sandbox struct {
 	layout
 	config Config
 	// dir is the working directory in the copy.
-	dir      string
-	env      environment
-	command  []string
-	profiles profiles
+	dir     string
+	env     environment
+	command []string
+	guard   *egress.Guard
 }
 
 // layout is the part of a sandbox that the shim reads from a file.
@@ -61,8 +69,12 @@ type layout struct {
 	Project, Copy    string
 	Endpoint         string
 	AllowedProviders []string
-	// Defaults lists the variables that only repeat the default profile, as NAME=VALUE.
-	Defaults []string
+	// Home is the user's home directory, or "".
+	Home string
+	// DefaultKey is the access key that the command's variables repeat from the default profile, or "".
+	DefaultKey string
+	// Proxy contains the variables that lead AWS's SDKs to the proxy.
+	Proxy environment
 }
 
 func (l *layout) path(names ...string) string {
@@ -88,6 +100,7 @@ func New(ctx context.Context, config Config) (*Sandbox, error) {
 	s.Root = resolve(temporary)
 	s.Project = project
 	s.Copy = s.path("project", filepath.Base(project))
+	s.Home = user.home()
 	s.Endpoint = config.Endpoint
 	s.AllowedProviders = config.AllowedProviders
 	s.dir = rebase(dir, project, s.Copy)
@@ -97,27 +110,39 @@ func New(ctx context.Context, config Config) (*Sandbox, error) {
 	return s, nil
 }
 
-func (s *Sandbox) fill(ctx context.Context, user environment) error {
+func (s *Sandbox) fill(ctx context.Context, user environment) (err error) {
 	for _, name := range []string{"bin", "home/.aws", "marks", "problems", "project", "tmp"} {
 		if err := os.MkdirAll(s.path(name), 0o700); err != nil {
 			return err
 		}
 	}
+	secrets := findSecrets(user)
+	inCommand := hide(credentialsIn(strings.Join(s.config.Command, " ")))
 	for _, word := range s.config.Command {
-		s.command = append(s.command, s.redirect(word))
+		s.command = append(s.command, secrets.replace(inCommand.Replace(s.redirect(word))))
 	}
-	if err := s.copyProject(ctx); err != nil {
+	if err := s.copyProject(ctx, s.newCopier(s.config.Log, secrets)); err != nil {
 		return fmt.Errorf("copy the project %s: %w", s.Project, err)
 	}
-	if err := s.createHome(user.home()); err != nil {
+	if err := s.createHome(ctx, user, s.newCopier(s.config.Log, secrets)); err != nil {
+		return fmt.Errorf("copy the settings of build tools: %w", err)
+	}
+	profiles := readProfiles(user)
+	if err := s.addProfiles(ctx, profiles); err != nil {
 		return err
 	}
-	s.profiles = readProfiles(user)
-	if err := s.profiles.write(&s.layout); err != nil {
-		return err
+	s.guard, err = egress.Listen(egress.Config{
+		Endpoint:     s.Endpoint,
+		Environment:  s.config.Environment,
+		AllowedHosts: s.config.AllowedHosts,
+		ProxyOnly:    s.config.ProxyOnly,
+		Log:          s.config.Log,
+	})
+	if err != nil {
+		return fmt.Errorf("start the command's proxy: %w", err)
 	}
-	s.env = s.isolate(user)
-	return s.installShims()
+	s.env = s.isolate(user, secrets, profiles)
+	return errors.Join(s.refusePushes(), s.hookNode(), s.installShims())
 }
 
 // redirect replaces the paths of the project in a string by the paths of the copy.
@@ -129,50 +154,53 @@ func (s *Sandbox) redirect(text string) string {
 	return replacePath(text, s.Project, s.Copy)
 }
 
-// Run prepares what the command needs, and runs it. The function run starts a process and waits for it.
-func (s *Sandbox) Run(ctx context.Context, run func(*exec.Cmd) error) error {
-	if err := s.bootstrapCDK(ctx); err != nil {
-		return err
-	}
+// Run runs the command. The function run must start the process with start, and wait for it.
+func (s *Sandbox) Run(ctx context.Context, run func(process *exec.Cmd, start func(*exec.Cmd) error) error) error {
 	command := s.command
 	if tool := toolName(command[0]); shimmed[tool] && filepath.Base(command[0]) != command[0] {
 		command = append(s.shimCommand(command[0]), command[1:]...)
 	}
-	process, err := s.process(context.WithoutCancel(ctx), s.env, command)
+	process, err := s.process(command)
 	if err != nil {
 		return err
 	}
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	err = run(process)
+	err = run(process, s.guard.Start)
 	s.reportSharedAccount()
 	if errors.Is(err, exec.ErrWaitDelay) {
 		err = nil
 	}
 	// A script may ignore the exit code of Terraform, but half a deployment must not be judged.
-	if problem := s.firstProblem(); problem != nil {
-		return problem
-	}
-	return err
+	return cmp.Or(s.guard.Problem(), s.firstProblem(), err)
 }
 
+// outputDelay limits the wait for the output of a process, which a daemon that it leaves behind may hold open.
+const outputDelay = time.Second
+
 // process returns a process that runs in the copy. It looks for the program as a shell in the sandbox would.
-func (s *Sandbox) process(ctx context.Context, env environment, command []string) (*exec.Cmd, error) {
-	program, err := env.lookPath(s.dir, command[0])
+func (s *Sandbox) process(command []string) (*exec.Cmd, error) {
+	program, err := s.env.lookPath(s.dir, command[0])
 	if err != nil {
 		return nil, err
 	}
-	process := exec.CommandContext(ctx, program, command[1:]...)
+	process := exec.Command(program, command[1:]...)
 	process.Dir = s.dir
-	process.Env = env.list()
-	// A daemon that the command leaves behind may hold its output open.
-	process.WaitDelay = time.Second
+	process.Env = s.env.list()
+	process.WaitDelay = outputDelay
 	return process, nil
 }
 
-// Remove deletes the temporary directory.
-func (s *Sandbox) Remove() error {
+// Remove ends the command's connections, and deletes the temporary directory.
+func (s *Sandbox) Remove() (err error) {
+	if s.guard != nil {
+		err = s.guard.Close()
+	}
+	return errors.Join(err, s.removeFiles())
+}
+
+func (s *Sandbox) removeFiles() error {
 	if os.RemoveAll(s.Root) == nil {
 		return nil
 	}

@@ -22,14 +22,14 @@ func writeTree(t *testing.T, files map[string]string) string {
 func TestCopy(t *testing.T) {
 	project := writeTree(t, map[string]string{
 		".git/HEAD": "ref", ".git/objects/aa/b": "", "shared/a": "original", "app/cdk.out/a": "", "app/prod.tfstate.backup": "",
-		"shared/main.tf":       `terraform { cloud {} }`,
+		"shared/main.tf":       "terraform {\n cloud {}\n}",
 		"app/cdk.json":         `{"app": "x", "requireApproval": "broadening", "context": {"ami:account=1:region=r": 1, "n": 12345678901234567}}`,
 		"app/cdk.context.json": `{"vpc-provider:account=1:region=r": {}, "stage": "test"}`,
 	})
 	if err := os.Symlink(filepath.Join(project, "shared"), filepath.Join(project, "app", "link")); err != nil {
 		t.Skip(err)
 	}
-	s, err := New(t.Context(), Config{Command: []string{"true"}, Dir: filepath.Join(project, "app")})
+	s, err := New(t.Context(), Config{Command: []string{"true"}, Dir: filepath.Join(project, "app"), Log: t.Output()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,22 +79,32 @@ locals {
   END
 }
 `
+	provider := func(body string) string { return "provider \"aws\" {\n" + body + "\n}" }
+	localState := func(path string) string {
+		return "data \"terraform_remote_state\" \"a\" {\n backend = \"local\"\n config = { path = \"" + path + "\" }\n}"
+	}
 	for _, test := range []struct{ file, text, refusal, override string }{
-		{file: "a.tf", text: decoys + `provider "aws" { default_tags { tags = { token = "a", endpoints = "b" } } }`},
+		{file: "a.tf", text: decoys + provider(`default_tags { tags = { token = "a", endpoints = "b" } }`)},
 		{file: "a.tf", text: decoys + "provider aws {\n alias = \"b\"\n token = var.t\n}", override: "token = null\n  alias = \"b\""},
 		{file: "a.tf.json", text: `{"provider": {"aws": [{"shared_config_files": ["/a"]}]}}`, override: "shared_config_files = null"},
-		{file: "a.tofu", text: decoys + `provider "aws" { endpoints { s3 = "x" } }`, refusal: "endpoints"},
-		{file: "a.tf", text: `provider "aws" { dynamic "endpoints" { for_each = [] } }`, refusal: "endpoints"},
-		{file: "a.tf", text: `provider "aws" { assume_role_with_web_identity {} }`, refusal: "real token"},
+		{file: "a.tofu", text: decoys + provider(`endpoints { s3 = "x" }`), refusal: "endpoints"},
+		{file: "a.tf", text: provider(`dynamic "endpoints" { for_each = [] }`), refusal: "endpoints"},
+		{file: "a.tf", text: provider(`assume_role_with_web_identity {}`), refusal: "real token"},
 		{file: "a.tf", text: `data "terraform_remote_state" "a" { backend = "gcs" }`, refusal: "real state"},
 		{file: "a.tf.json", text: `{"data": {"terraform_remote_state": {"a": {"backend": "remote"}}}}`, refusal: "real state"},
-		{file: "a.tf", text: "data \"terraform_remote_state\" \"a\" {\n backend = \"local\"\n config = { path = \"b/c\" }\n}"},
+		{file: "a.tf", text: localState("b/c")},
+		{file: "a.tf", text: localState("${path.module}/${var.stage}/c")},
+		{file: "a.tf", text: localState("${path.module}/../c"), refusal: "real state"},
+		{file: "a.tf", text: localState("${var.dir}/c"), refusal: "real state"},
+		{file: "a.tf", text: "\ufeffcheck \"a\" {\r\n" + localState("../c") + "\r\n}", refusal: "real state"},
+		{file: "a.tf.json", text: `{"check": {"a": {"data": {"terraform_remote_state": {"a": {}}}}}}`, refusal: "real state"},
+		{file: "a.tf", text: `data "a" {`, refusal: "Unclosed"},
 		{file: "a.tf", text: `resource "local_file" "a" { filename = "${path.module}/a" }`},
 		{file: "a.tf", text: `resource "local_file" "a" { filename = "../a" }`, refusal: "would write ../a"},
 	} {
-		dir := writeTree(t, map[string]string{test.file: test.text})
+		dir := writeTree(t, map[string]string{test.file: test.text, "home/.aws/config": ""})
 		call := terraform{layout: layout{Root: dir, Copy: dir, Project: dir}, dir: dir}
-		err := call.prepareModules()
+		err := call.prepareModules(t.Context())
 		if (err != nil) != (test.refusal != "") || err != nil && !strings.Contains(err.Error(), test.refusal) {
 			t.Errorf("%s: got the error %v, want %q", test.text, err, test.refusal)
 		}

@@ -1,6 +1,9 @@
 package sandbox
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestFindSecrets(t *testing.T) {
 	home := writeTree(t, map[string]string{".aws/credentials": "[default]\r\naws_secret_access_key = secretOfTheFile000000\r\n"})
@@ -16,8 +19,31 @@ func TestFindSecrets(t *testing.T) {
 		"AKIAMADEUP0000000001":           "test",
 		"a short value is a placeholder": "a short value is a placeholder",
 	} {
-		if got := secrets.Replace(value); got != want {
+		if got := secrets.replace(value); got != want {
 			t.Errorf("%q becomes %q, want %q", value, got, want)
+		}
+	}
+}
+
+func TestKeysInFiles(t *testing.T) {
+	const secret = "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY"
+	withKeys := strings.NewReplacer("<id>", "AKIAIOSFODNN7EXAMPLE", "<secret>", secret, "<token>", strings.Repeat(secret, 4))
+	withoutKeys := strings.NewReplacer("<id>", "test", "<secret>", "test", "<token>", "test")
+	plain := func(text string) string { return text }
+	wide := func(text string) string { return "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00" }
+	for _, text := range []string{
+		"export AWS_SECRET_ACCESS_KEY=<secret>\r\nAWS_SESSION_TOKEN='<token>'\r\n",
+		`{"secretAccessKey": "<secret>", "SessionToken": "<token>"}`,
+		"variable \"secret_key\" {\n  default = \"<secret>\"\n}",
+		"deployer,<id>,<secret>",
+		"checksum = " + secret,
+		"secretAccessKey: valueOfALongVariableName,",
+		"https://example.com/a?X-Amz-Credential=AKIAIOSFODNN7EXAMPLE%2F",
+	} {
+		for _, encode := range []func(string) string{plain, wide} {
+			if got := findSecrets(nil).replaceInFile(encode(withKeys.Replace(text))); got != encode(withoutKeys.Replace(text)) {
+				t.Errorf("%q becomes %q", text, got)
+			}
 		}
 	}
 }

@@ -11,10 +11,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
+
+	"github.com/posternhq/postern/internal/file/lockfile"
 )
 
 // shimmed contains the programs that a shim replaces.
-var shimmed = map[string]bool{"terraform": true, "tofu": true, "terragrunt": true, "pulumi": true}
+var shimmed = map[string]bool{"terraform": true, "tofu": true, "terragrunt": true, "pulumi": true, "cdk": true}
 
 // guard is an unknown flag, which makes Terraform fail before it reads anything. Only the shim removes the flag, so a
 // script that calls Terraform by its path cannot reach real state.
@@ -34,7 +37,9 @@ func addGuards(env environment) {
 	env["TF_CLI_ARGS"] = guard + " " + env["TF_CLI_ARGS"]
 }
 
-func toolName(program string) string { return strings.TrimSuffix(filepath.Base(program), ".exe") }
+func toolName(program string) string {
+	return strings.TrimSuffix(strings.TrimSuffix(filepath.Base(program), movedSuffix), ".exe")
+}
 
 func (s *Sandbox) shimCommand(program string) []string {
 	return append(slices.Clone(s.config.Shim), s.path("layout.json"), program)
@@ -50,11 +55,7 @@ func (s *Sandbox) installShims() error {
 		if s.command[0] == tool {
 			s.command[0] = program
 		}
-		script := "#!/bin/sh\nexec"
-		for _, word := range s.shimCommand(program) {
-			script += " '" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-		}
-		if err := os.WriteFile(s.path("bin", tool), []byte(script+` "$@"`+"\n"), 0o700); err != nil { //nolint:gosec // It is a program.
+		if err := writeScript(s.path("bin", tool), launch(s.shimCommand(program)...)); err != nil {
 			return err
 		}
 	}
@@ -65,8 +66,24 @@ func (s *Sandbox) installShims() error {
 	return writeFile(s.path("layout.json"), string(text))
 }
 
-// RunShim runs Terraform in place of a program in the sandbox. The arguments are those that follow Config.Shim. The
-// function run starts a process and waits for it.
+// launch returns a line of a shell script that passes the script's arguments to a command.
+func launch(command ...string) string {
+	line := "exec"
+	for _, word := range command {
+		line += " '" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+	}
+	return line + ` "$@"`
+}
+
+func writeScript(name, script string) error {
+	if err := writeFile(name, "#!/bin/sh\n"+script+"\n"); err != nil {
+		return err
+	}
+	return os.Chmod(name, 0o700)
+}
+
+// RunShim prepares and runs a call of Terraform or CDK in the sandbox. The arguments are those that follow
+// Config.Shim. The function run starts a process and waits for it.
 func RunShim(ctx context.Context, args []string, run func(*exec.Cmd) error) error {
 	if len(args) < 2 {
 		return errors.New("only postern check runs this command")
@@ -75,17 +92,40 @@ func RunShim(ctx context.Context, args []string, run func(*exec.Cmd) error) erro
 	if err != nil {
 		return fmt.Errorf("postern check has ended: %w", err)
 	}
-	t := &terraform{program: args[1], env: parseEnvironment(os.Environ()), run: run}
-	if err := json.Unmarshal(text, &t.layout); err != nil {
+	var l layout
+	if err := json.Unmarshal(text, &l); err != nil {
 		return err
 	}
-	if t.dir, err = os.Getwd(); err != nil {
+	dir, err := os.Getwd()
+	if err != nil {
 		return err
 	}
-	if err := t.prepare(ctx, args[2:]); err != nil {
-		return errors.Join(err, writeFile(t.record("problems", "refusal"), err.Error()))
+	env := parseEnvironment(os.Environ())
+	var call interface {
+		prepare(ctx context.Context, args []string) error
+		execute(ctx context.Context) error
 	}
-	return t.execute(ctx)
+	if program := args[1]; program == nodeWord || toolName(program) == "cdk" {
+		call = &cdk{layout: l, program: program, env: env, dir: dir, run: run}
+	} else {
+		call = &terraform{layout: l, program: program, env: env, dir: dir, run: run}
+	}
+	if err := call.prepare(ctx, args[2:]); err != nil {
+		return errors.Join(err, writeFile(l.record("problems", "refusal"), err.Error()))
+	}
+	return call.execute(ctx)
+}
+
+// lock waits until no other shim holds the lock with a name.
+func (l *layout) lock(ctx context.Context, name string) (unlock func(), err error) {
+	for ctx.Err() == nil {
+		release, err := lockfile.Lock(l.path(name + ".lock"))
+		if !errors.Is(err, lockfile.ErrLocked) {
+			return func() { _ = release() }, err
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+	return nil, ctx.Err()
 }
 
 // record returns the name of a file in which shims store a fact for each other.

@@ -5,13 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-
-	"github.com/posternhq/postern/internal/pattern"
 )
 
 // terraform is one call of Terraform or OpenTofu in a sandbox.
@@ -46,7 +45,7 @@ func (t *terraform) prepare(ctx context.Context, args []string) error {
 		return errors.New("pulumi would use its real state: deploy a new stack to postern dev --strict, and then run postern check")
 	}
 	t.parse(args)
-	if err := t.prepareEnvironment(); err != nil {
+	if err := t.prepareEnvironment(ctx); err != nil {
 		return err
 	}
 	if slices.Contains(offlineCommands, t.command) && !contains(t.Project, t.dir) {
@@ -84,7 +83,7 @@ func (t *terraform) prepare(ctx context.Context, args []string) error {
 	if err := t.checkProviders(ctx); err != nil {
 		return err
 	}
-	return t.prepareModules()
+	return t.prepareModules(ctx)
 }
 
 // parse finds the directory and the subcommand, and drops the settings of the real backend.
@@ -141,7 +140,7 @@ func withoutBackendConfig(args []string) (kept []string) {
 }
 
 // prepareEnvironment removes the guards, and undoes what a script may have set since the sandbox started.
-func (t *terraform) prepareEnvironment() error {
+func (t *terraform) prepareEnvironment(ctx context.Context) error {
 	for name, value := range t.env {
 		if !strings.HasPrefix(name, "TF_CLI_ARGS") {
 			continue
@@ -154,20 +153,27 @@ func (t *terraform) prepareEnvironment() error {
 	}
 	t.dataDir = cmp.Or(t.env["TF_DATA_DIR"], ".terraform")
 	t.env.deletePrefixes("TF_DATA_DIR", "TF_CLOUD_")
+	if err := t.importProfiles(ctx, t.env["AWS_CONFIG_FILE"]); err != nil {
+		return err
+	}
 	t.setEndpoint(t.env)
-	// Without these variables, a profile decides the account and the region, as it does for the user.
-	for pair := range slices.Chunk(t.Defaults, 2) {
-		name, value, _ := strings.Cut(pair[0], "=")
-		partner, partnerValue, _ := strings.Cut(pair[1], "=")
-		if t.env[name] == value && t.env[partner] == partnerValue {
-			delete(t.env, name)
-			delete(t.env, partner)
-		} else if name == "AWS_REGION" && t.env[name] == value {
-			delete(t.env, name)
-		}
+	// The AWS provider warns if it gets both keys and a profile.
+	if t.env["AWS_ACCESS_KEY_ID"] == t.DefaultKey {
+		t.env.deletePrefixes("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
 	}
 	t.env["PWD"] = t.dir
-	return t.useProfile(t.env["AWS_PROFILE"])
+	return t.useProfile(ctx, t.env["AWS_PROFILE"])
+}
+
+// importProfiles keeps the regions and accounts in a file that a script or a provider names, because Terraform gets
+// only the sandbox's files.
+func (t *terraform) importProfiles(ctx context.Context, file string) error {
+	file = absolute(t.dir, file)
+	if !exists(file) {
+		// The copy lacks directories named .aws.
+		file = t.original(file)
+	}
+	return t.addProfiles(ctx, readProfiles(environment{"AWS_CONFIG_FILE": file, "AWS_SHARED_CREDENTIALS_FILE": os.DevNull}))
 }
 
 // allArguments returns the arguments, including those that Terraform takes from variables.
@@ -197,20 +203,10 @@ func (t *terraform) checkArguments() error {
 	return nil
 }
 
-// original returns the user's path for a path in the copy.
-func (l *layout) original(path string) string {
-	if !contains(l.Copy, path) {
-		return path
-	}
-	return rebase(path, l.Copy, l.Project)
-}
-
 // backendFile sorts after other override files, so that its backend replaces every backend block and cloud block.
 const backendFile = "~postern_backend_override.tf"
 
 const localBackend = "terraform {\n  backend \"local\" {}\n}\n"
-
-var backendBlock = pattern.Lazy(`[\s{](backend\s+"?\w+"?|cloud)\s*\{|"(backend|cloud)"\s*:\s*[{\[]`)
 
 // overrideBackend replaces the backend that a copied file declares. This protects the real state even from a call that
 // gets neither the shim nor the guard, as in a container.
@@ -218,9 +214,13 @@ func overrideBackend(file string) error {
 	if !isConfiguration(filepath.Base(file)) {
 		return nil
 	}
-	text, err := os.ReadFile(file)
-	if err != nil || !backendBlock().Match(text) {
-		return err
+	// Terraform cannot use a file that does not parse either.
+	blocks, _ := readBlocks(file)
+	declaresBackend := func(b block) bool {
+		return b.Type == "terraform" && (b.has("cloud") || len(b.nested("backend", "type")) > 0)
+	}
+	if !slices.ContainsFunc(blocks, declaresBackend) {
+		return nil
 	}
 	return writeFile(filepath.Join(filepath.Dir(file), backendFile), localBackend)
 }
@@ -240,11 +240,7 @@ func (t *terraform) replaceState(ctx context.Context) error {
 		}
 		userData := t.original(absolute(t.dir, t.dataDir))
 		for _, name := range []string{"providers", "modules", "environment", "plugin_path"} {
-			c := copier{from: resolve(filepath.Join(userData, name)), to: filepath.Join(data, name)}
-			if !exists(c.from) || exists(c.to) {
-				continue
-			}
-			if err := errors.Join(os.MkdirAll(data, 0o700), c.copyTree(ctx)); err != nil {
+			if err := t.copyData(ctx, resolve(filepath.Join(userData, name)), filepath.Join(data, name)); err != nil {
 				return err
 			}
 		}
@@ -269,6 +265,20 @@ func (t *terraform) replaceState(ctx context.Context) error {
 	return writeFile(filepath.Join(t.dir, backendFile), localBackend)
 }
 
+// copyData copies a part of the user's .terraform directory, unless the copy has that part.
+func (t *terraform) copyData(ctx context.Context, from, to string) error {
+	if exists(to) {
+		return nil
+	}
+	c := t.newCopier(os.Stderr, findSecrets(t.env))
+	c.skip = func(name string) bool { return name == ".git" || isState(name) }
+	c.isVerbatim = filepath.Base(to) == "providers"
+	if err := c.add(ctx, from, to); err != nil {
+		return err
+	}
+	return c.write(ctx)
+}
+
 // process returns a Terraform process without input and output.
 func (t *terraform) process(ctx context.Context, args ...string) *exec.Cmd {
 	// Terraform receives signals itself, and then stops gracefully.
@@ -282,9 +292,8 @@ func (t *terraform) process(ctx context.Context, args ...string) *exec.Cmd {
 // execute runs the user's subcommand, and records its outcome.
 func (t *terraform) execute(ctx context.Context) error {
 	if slices.Contains(providerCommands, t.command) {
-		// The AWS provider puts the account before the host name of S3 Control, and such a name does not resolve.
-		t.env["HTTP_PROXY"] = t.Endpoint
-		t.env["http_proxy"] = t.Endpoint
+		// A script may have set its own proxy, through which an old provider would reach AWS.
+		maps.Copy(t.env, t.Proxy)
 	}
 	process := t.process(ctx, t.args...)
 	process.Stdin = os.Stdin

@@ -42,7 +42,12 @@ Faults are an API that nobody can call, a policy that admits nobody, a backend t
 which only some connections work, and every warning of postern warnings.
 
 With a command after --, it starts a temporary strict cluster, runs the command in a copy of the project, judges, and
-stops. The command gets neither your AWS credentials nor your Terraform state.
+stops. The command gets made-up AWS keys and an empty Terraform state. Its calls to AWS's API hosts end at the cluster or
+are refused, while downloads keep working.
+
+On Linux, connections are intercepted, so this also holds for programs that ignore AWS_ENDPOINT_URL and HTTPS_PROXY. On
+macOS and Windows, with --proxy, and where the kernel forbids interception, a program that ignores both can reach AWS.
+On every system, so can Docker's containers, 32-bit programs, and programs with a SOCKS or TLS proxy of their own.
 
 The exit code is 1 if there is a fault, 2 if something could not be judged or nothing is deployed, and 0 otherwise.
 

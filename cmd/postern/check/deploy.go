@@ -24,6 +24,8 @@ import (
 type deployFlags struct {
 	Project       string   `help:"Directory to copy for the command. The default is the Git repository, or else the working directory." placeholder:"DIR"`
 	AllowProvider []string `help:"Terraform providers that may act on real systems, although the state is empty." placeholder:"NAME"`
+	AllowHost     []string `help:"Host names of AWS that the command may really reach, such as that of a private registry." placeholder:"HOST"`
+	Proxy         bool     `help:"Do not intercept the command's connections, so that sudo, snaps and rootless containers work."`
 	cli.OtherServicesFlags
 	SkipUnknown     *bool    `help:"Let CloudFormation stacks skip the AWS resource types that Postern does not implement."`
 	ResourcesPerAPI *uint32  `name:"resources-per-api" help:"As for postern dev." placeholder:"N"`
@@ -37,6 +39,11 @@ type deployFlags struct {
 func (c *Command) AfterApply(parsed *kong.Context) error {
 	if len(c.Deploy) > 0 && (c.Deploy[0] != "--" || len(c.Deploy) == 1) {
 		return errors.New("write the command that deploys the project after --, as in postern check -- terraform apply -auto-approve")
+	}
+	for _, host := range c.DeployFlags.AllowHost {
+		if strings.ContainsAny(host, "/*") {
+			return fmt.Errorf("--allow-host %s: write one full host name, such as tools.s3.amazonaws.com", cli.Word(host))
+		}
 	}
 	for _, step := range parsed.Path {
 		switch flag := step.Flag; {
@@ -122,6 +129,7 @@ func (c *Command) deploy(ctx context.Context, g *cli.Globals, endpoint string) e
 	box, err := sandbox.New(ctx, sandbox.Config{
 		Command: c.Deploy[1:], Dir: dir, Project: c.DeployFlags.Project, Environment: os.Environ(), Endpoint: endpoint,
 		Shim: []string{self, ShimWord}, AllowedProviders: c.DeployFlags.AllowProvider, Log: g.Stderr,
+		AllowedHosts: c.DeployFlags.AllowHost, ProxyOnly: c.DeployFlags.Proxy,
 	})
 	if err != nil {
 		return err
@@ -137,18 +145,18 @@ func (c *Command) deploy(ctx context.Context, g *cli.Globals, endpoint string) e
 		output = g.Stderr
 	}
 	defer cli.Fprintln(output)
-	return box.Run(ctx, func(process *exec.Cmd) error {
+	return box.Run(ctx, func(process *exec.Cmd, start func(*exec.Cmd) error) error {
 		process.Stdin = g.Stdin
 		process.Stdout = output
 		process.Stderr = g.Stderr
-		return cli.RunCommand(process)
+		return cli.RunCommandWith(process, start)
 	})
 }
 
-// ShimWord is the name of the hidden command through which a deployment calls Terraform.
+// ShimWord is the name of the hidden command through which a deployment calls Terraform and CDK.
 const ShimWord = "__terraform"
 
-// RunShim runs the hidden command, and returns Terraform's exit code.
+// RunShim runs the hidden command, and returns the tool's exit code.
 func RunShim(ctx context.Context, args []string) cli.ExitCode {
 	err := sandbox.RunShim(ctx, args, cli.RunCommand)
 	if code, exited := errors.AsType[cli.ExitCode](err); exited {
