@@ -16,7 +16,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -198,20 +197,6 @@ func (s *Sandbox) Remove() (err error) {
 		err = s.guard.Close()
 	}
 	return errors.Join(err, s.removeFiles())
-}
-
-func (s *Sandbox) removeFiles() error {
-	if os.RemoveAll(s.Root) == nil {
-		return nil
-	}
-	// Some tools create read-only directories. The second removal reports what remains.
-	_ = filepath.WalkDir(s.Root, func(path string, entry fs.DirEntry, err error) error {
-		if err == nil && entry.IsDir() {
-			_ = os.Chmod(path, 0o700) //nolint:gosec // It is a directory.
-		}
-		return nil
-	})
-	return os.RemoveAll(s.Root)
 }
 
 // resolve follows the symbolic links in a path, if the path exists.

@@ -25,7 +25,7 @@ type deployFlags struct {
 	Project       string   `help:"Directory to copy for the command. The default is the Git repository, or else the working directory." placeholder:"DIR"`
 	AllowProvider []string `help:"Terraform providers that may act on real systems, although the state is empty." placeholder:"NAME"`
 	AllowHost     []string `help:"Host names of AWS that the command may really reach, such as that of a private registry." placeholder:"HOST"`
-	Proxy         bool     `help:"Do not intercept the command's connections, so that sudo, snaps and rootless containers work."`
+	Proxy         bool     `env:"-" help:"Do not intercept the command's connections, so that sudo, snaps and rootless containers work."`
 	cli.OtherServicesFlags
 	SkipUnknown     *bool    `help:"Let CloudFormation stacks skip the AWS resource types that Postern does not implement."`
 	ResourcesPerAPI *uint32  `name:"resources-per-api" help:"As for postern dev." placeholder:"N"`

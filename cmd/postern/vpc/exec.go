@@ -261,7 +261,8 @@ func (c *execCmd) start(g *cli.Globals, p *program, connections intercept.Config
 			return err
 		}
 		if errors.Is(err, intercept.ErrNested) {
-			cli.Fprintln(g.Stderr, "postern: this command runs under another vpc exec, so the program gets a proxy. If the program ignores the proxy, it stays in the network of the outer vpc exec.")
+			cli.Fprintln(g.Stderr, "postern: this command runs under another vpc exec or a check, so the program gets a proxy. "+
+				"If the program ignores the proxy, it stays in the network of the outer command.")
 		}
 		p.refused = err
 	}

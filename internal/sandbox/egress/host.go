@@ -35,10 +35,10 @@ var publicHosts = []string{
 var metadataAddresses = []string{"169.254.169.254", "169.254.170.2", "169.254.170.23", "fd00:ec2::254", "fd00:ec2::23"}
 
 var (
-	bucketName = pattern.Lazy(`(^|\.)s3(-fips|-accelerate|-external-1|-[a-z-]+-\d+)?\.`)
-	// downloadName matches registries, repositories, websites, and the servers on which companies run mirrors.
-	downloadName = pattern.Lazy(`\.d\.codeartifact\.|\.dkr[.-]ecr[.-]|^public\.ecr\.aws$|\.corretto\.aws$|^git-codecommit[.-]|` +
-		`\.s3-website[.-]|\.elb\.|^ec2-[\d-]+\.`)
+	bucketName   = pattern.Lazy(`(^|\.)s3(-fips|-accelerate|-external-1|-[a-z-]+-\d+)?\.`)
+	registryName = pattern.Lazy(`\.d\.codeartifact\.|\.dkr[.-]ecr[.-]|^public\.ecr\.aws$|\.corretto\.aws$|^git-codecommit[.-]`)
+	// serverName matches the websites, load balancers and instances on which companies run mirrors.
+	serverName = pattern.Lazy(`\.s3-website[.-]|\.elb\.|^ec2-[\d-]+\.`)
 )
 
 // kindOf classifies a host name or an address, as servicehost.FromHeader returns it.
@@ -57,7 +57,7 @@ func (g *Guard) kindOf(host string) hostKind {
 		return stageHost
 	case bucketName().MatchString(host) && !strings.Contains(host, ".s3-website"):
 		return bucketHost
-	case downloadName().MatchString(host):
+	case registryName().MatchString(host), serverName().MatchString(host):
 		return downloadHost
 	}
 	return apiHost
