@@ -31,7 +31,7 @@ type watchedLog struct {
 	// pendingVoteTerm is the term of the vote that raft is saving.
 	pendingVoteTerm uint64
 	// writeAbandoned is true if a failed write of the term or of log entries was given up during shutdown, and
-	// raft continued as if it had succeeded.
+	// raft continued as if it had succeeded. The log and the vote must not change after that.
 	writeAbandoned atomic.Bool
 }
 
@@ -116,6 +116,9 @@ func (l *watchedLog) truncateForAppendAt(next uint64) error {
 // DeleteRange implements raft.LogStore. It retries a failed deletion at the end of the log until it
 // succeeds, because raft would not know which entries remain.
 func (l *watchedLog) DeleteRange(from, to uint64) error {
+	if l.writeAbandoned.Load() {
+		return ErrStopped
+	}
 	remove := func() error { return l.LogStore.DeleteRange(from, to) }
 	last, err := l.LastIndex()
 	if err != nil {
@@ -158,6 +161,10 @@ func (l *watchedLog) SetUint64(key []byte, value uint64) error {
 // candidate would hold a vote in the new term, although its log was never checked. That candidate could
 // become leader while missing an acknowledged write.
 func (l *watchedLog) Set(key, value []byte) error {
+	if l.writeAbandoned.Load() {
+		// A vote in a term that was not stored would replace the vote of the term in which the node restarts.
+		return ErrStopped
+	}
 	err := l.LogStore.Set(key, value)
 	if err == nil && string(key) == keyLastVoteCand {
 		err = l.LogStore.SetUint64([]byte(keyLastVoteTerm), l.pendingVoteTerm)

@@ -66,3 +66,23 @@ func TestInterruptedVote(t *testing.T) {
 		}
 	}
 }
+
+// A node that stops while its disk fails restarts in its old term, so it must still have the vote of that term.
+func TestNoVoteInUnstoredTerm(t *testing.T) {
+	inner, err := openBolt(filepath.Join(t.TempDir(), logName), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer inner.Close()
+	store := &failingStore{inner, 0}
+	counter := prometheus.NewCounter(prometheus.CounterOpts{})
+	log := newWatchedLog(store, counter, &diskHealth{errors: counter})
+	close(log.stopping)
+	if err := errors.Join(log.SetUint64([]byte(keyCurrentTerm), 3), log.SetUint64([]byte(keyLastVoteTerm), 3)); err != nil {
+		t.Fatal(err)
+	}
+	store.left = 2
+	if err := log.Set([]byte(keyLastVoteCand), []byte("n2")); !errors.Is(err, ErrStopped) {
+		t.Errorf("storing the vote returned %v, want %v", err, ErrStopped)
+	}
+}

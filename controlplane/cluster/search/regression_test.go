@@ -19,6 +19,8 @@ var failedSeeds = []struct {
 	{91, 0xa147959d, 60},
 	// A node that had been replaced under its old ID elected a removed node, in one run of 7.
 	{949505802, 0xe0b7cfb9, 25},
+	// A stopping node gave up storing a term, but stored its vote in that term, and so forgot its earlier vote.
+	{50988392, 0x41b2cf7f, 10},
 }
 
 // TestFailedSeeds replays the schedules that once failed. With -short it replays each once.
