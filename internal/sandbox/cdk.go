@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/internal/file/textfile"
 	"github.com/posternhq/postern/internal/sandbox/egress"
 )
 
@@ -108,7 +109,7 @@ func (c *cdk) execute(ctx context.Context) error {
 func (c *cdk) findCaller(ctx context.Context) (profile, error) {
 	var settings struct{ Profile string }
 	// CDK reports a file that is invalid.
-	text, _ := os.ReadFile(filepath.Join(c.dir, "cdk.json"))
+	text, _ := textfile.ReadRaw(filepath.Join(c.dir, "cdk.json"))
 	_ = json.Unmarshal(text, &settings)
 	named := cmp.Or(cmp.Or(flagValues(c.args, "profile")...), settings.Profile)
 	if err := c.useProfile(ctx, cmp.Or(named, c.env["AWS_PROFILE"])); err != nil {
@@ -231,7 +232,7 @@ const defaultQualifier = "hnb659fds"
 
 // readAssembly returns the environments of the stacks in a cloud assembly, including the stacks of its stages.
 func readAssembly(dir string, caller profile) (found []cdkEnvironment, err error) {
-	text, err := os.ReadFile(filepath.Join(dir, "manifest.json"))
+	text, err := textfile.ReadRaw(filepath.Join(dir, "manifest.json"))
 	if err != nil {
 		return nil, err
 	}

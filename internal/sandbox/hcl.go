@@ -1,7 +1,6 @@
 package sandbox
 
 import (
-	"os"
 	"slices"
 	"strings"
 
@@ -9,6 +8,8 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 	hcljson "github.com/hashicorp/hcl/v2/json"
 	"github.com/zclconf/go-cty/cty"
+
+	"github.com/posternhq/postern/internal/file/textfile"
 )
 
 // block is a block of a Terraform file, in either syntax. Its methods ignore what does not fit a schema, because
@@ -26,7 +27,7 @@ var fileSchema = &hcl.BodySchema{Blocks: []hcl.BlockHeaderSchema{
 
 // readBlocks returns the top-level blocks of a file, and the data sources inside its check blocks.
 func readBlocks(name string) ([]block, error) {
-	text, err := os.ReadFile(name)
+	text, err := textfile.ReadRaw(name)
 	if err != nil {
 		return nil, err
 	}
