@@ -32,12 +32,30 @@ func describe(err error, document any) error {
 func collect(e *jsonschema.ValidationError, document any, found *[]string) {
 	switch e.ErrorKind.(type) {
 	case *kind.Schema, *kind.Group, *kind.Reference, *kind.AllOf:
-		for _, cause := range e.Causes {
+		for _, cause := range reportedCauses(e) {
 			collect(cause, document, found)
 		}
 		return
 	}
 	*found = append(*found, wording(e, document))
+}
+
+// reportedCauses returns the causes of an error that AWS reports. Its validator does not look at the members of an
+// object that lacks a required member. It still reports other errors of the object itself, such as unknown members.
+func reportedCauses(e *jsonschema.ValidationError) []*jsonschema.ValidationError {
+	var own []*jsonschema.ValidationError
+	lacksMember := false
+	for _, cause := range e.Causes {
+		if len(cause.InstanceLocation) == len(e.InstanceLocation) {
+			own = append(own, cause)
+			_, isRequired := cause.ErrorKind.(*kind.Required)
+			lacksMember = lacksMember || isRequired
+		}
+	}
+	if lacksMember {
+		return own
+	}
+	return e.Causes
 }
 
 func wording(e *jsonschema.ValidationError, document any) string {

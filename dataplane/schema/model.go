@@ -2,6 +2,7 @@ package schema
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"regexp"
@@ -142,8 +143,8 @@ func (m *Models) Model(name string) (*Model, error) {
 // maxExplained is the largest body for which Check lists every error.
 const maxExplained = 64 << 10
 
-// Check returns nil if a body fits the model. An empty body fits no model. The error's text is
-// what API Gateway has in $context.error.validationErrorString.
+// Check returns nil if a body fits the model. As on AWS, only the first JSON value counts, and an empty body fits
+// no model. The error's text is what API Gateway has in $context.error.validationErrorString.
 func (m *Model) Check(body []byte) error {
 	if len(body) == 0 {
 		return errUnreadable
@@ -151,6 +152,7 @@ func (m *Model) Check(body []byte) error {
 	if m.shape.accepts(body) {
 		return nil
 	}
+	body = firstValue(body)
 	if err := checkSize(body); err != nil {
 		return fmt.Errorf("[%w]", err)
 	}
@@ -165,6 +167,20 @@ func (m *Model) Check(body []byte) error {
 		return errors.New("[instance does not match the schema]")
 	}
 	return describe(m.full.Validate(document), document)
+}
+
+// firstValue returns the JSON value with which a body begins, or the whole body if there is no such value.
+func firstValue(body []byte) []byte {
+	var first json.RawMessage
+	if json.Valid(body) || json.NewDecoder(bytes.NewReader(body)).Decode(&first) != nil {
+		return body
+	}
+	// A number or a keyword must end at white space, so that 12abc is not read as 12.
+	rest := bytes.TrimSpace(body)[len(first):]
+	if len(rest) > 0 && rest[0] > ' ' && !bytes.ContainsAny(first[:1], `{["`) {
+		return body
+	}
+	return first
 }
 
 // compilePattern compiles an ECMA 262 pattern, to the extent that Go's regular expressions support it.
