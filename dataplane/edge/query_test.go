@@ -9,8 +9,12 @@ func TestMalformedQuery(t *testing.T) {
 	} {
 		c := privateCall()
 		c.path += "?" + query
-		if got := r.must(c); got.status != want {
+		got := r.must(c)
+		if got.status != want {
 			t.Errorf("%s: got %d, want %d", query, got.status, want)
+		}
+		if want == 400 && got.body != "" {
+			t.Errorf("%s: got the body %q, want none", query, got.body)
 		}
 	}
 }

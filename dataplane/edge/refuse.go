@@ -34,6 +34,12 @@ func (e *Edge) refuse(q *request, r *http.Request, v verdict) {
 func (q *request) writeRefusal(r *http.Request, v verdict) {
 	a := &refusals[v]
 	header := q.out.Header()
+	if v == malformedQuery {
+		// AWS refuses such a request before any API sees it, and sends no body.
+		header["Content-Length"] = []string{"0"}
+		q.out.WriteHeader(a.status)
+		return
+	}
 	header["Content-Type"] = typeJSON
 	if v == bodyTooLong {
 		// AWS sends this malformed media type.
@@ -58,6 +64,8 @@ func (q *request) writeRefusal(r *http.Request, v verdict) {
 // buildErrorBody builds the response body for a verdict whose message depends on the request.
 func (q *request) buildErrorBody(v verdict) string {
 	switch v {
+	case malformedQuery:
+		return ""
 	case badAuthorization, badSignature:
 		return `{"message":` + quoteJSON(q.signatureError) + `}`
 	case versionBehind, tooManyWaiting:
