@@ -146,7 +146,7 @@ func TestMap(t *testing.T) {
 		m.Put(string(rune('A'+i)), i)
 	}
 	m.Put("C", "new")
-	if got := m.Remove("B"); got != 1 || m.Len() != 39 {
+	if got := m.Remove(Key{Value: "B", Text: "B"}); got != 1 || m.Len() != 39 {
 		t.Errorf("removed %v, %d members left", got, m.Len())
 	}
 	if v, _ := m.Get("C"); v != "new" || m.Members()[1].Name != "C" {

@@ -257,7 +257,7 @@ func (p *parser) member() error {
 	if err != nil {
 		return err
 	}
-	p.open.members = append(p.open.members, Member{name, v})
+	p.open.members = append(p.open.members, Member{Name: name, Value: v})
 	p.space()
 	if p.at == len(p.text) || p.text[p.at] != ',' && p.text[p.at] != '}' {
 		return p.unexpected()

@@ -21,6 +21,8 @@ type List struct {
 type Member struct {
 	Name  string
 	Value any
+	// other is the member's key if that is not a string. It is a pointer to keep the members of documents small.
+	other *Key
 }
 
 // Map is an object. Its members have the order in which they were added.
@@ -29,6 +31,8 @@ type Map struct {
 	// index maps a name to its position in members. It is nil while the object is small enough for a linear
 	// search.
 	index map[string]int
+	// others holds the positions of the members whose keys are not strings.
+	others map[keyID]int
 }
 
 // fewMembers is the size up to which a linear search is faster than hashing.
@@ -66,7 +70,7 @@ func (m *Map) find(name string) int {
 		return -1
 	}
 	for i := range m.members {
-		if m.members[i].Name == name {
+		if m.members[i].Name == name && m.members[i].other == nil {
 			return i
 		}
 	}
@@ -87,7 +91,7 @@ func (m *Map) Put(name string, value any) (former any) {
 		former, m.members[i].Value = m.members[i].read(), value
 		return former
 	}
-	m.members = append(m.members, Member{name, value})
+	m.members = append(m.members, Member{Name: name, Value: value})
 	switch {
 	case m.index != nil:
 		m.index[name] = len(m.members) - 1
@@ -98,27 +102,32 @@ func (m *Map) Put(name string, value any) (former any) {
 }
 
 // Remove removes a member, and returns its value.
-func (m *Map) Remove(name string) (former any) {
-	i := m.find(name)
+func (m *Map) Remove(key Key) (former any) {
+	i := m.findKey(key)
 	if i < 0 {
 		return nil
 	}
 	former = m.members[i].read()
 	m.members = append(m.members[:i], m.members[i+1:]...)
 	m.index = nil
-	if len(m.members) > fewMembers {
+	if len(m.members) > fewMembers || m.others != nil {
 		m.reindex()
 	}
 	return former
 }
 
 // Clear removes all members.
-func (m *Map) Clear() { m.members, m.index = nil, nil }
+func (m *Map) Clear() { *m = Map{} }
 
 func (m *Map) reindex() {
 	m.index = make(map[string]int, 2*len(m.members))
-	for i := range m.members {
-		m.index[m.members[i].Name] = i
+	clear(m.others)
+	for i, member := range m.members {
+		if member.other != nil {
+			m.others[member.other.id()] = i
+		} else {
+			m.index[member.Name] = i
+		}
 	}
 }
 

@@ -504,7 +504,7 @@ type mapOf [][2]expr
 func (m mapOf) eval(s *state) (any, error) {
 	result := &jsonpath.Map{}
 	for _, e := range m {
-		name, err := s.evalText(e[0])
+		key, err := s.evalKey(e[0])
 		if err != nil {
 			return nil, err
 		}
@@ -512,7 +512,7 @@ func (m mapOf) eval(s *state) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		result.Put(name, v)
+		result.Store(key, v)
 	}
 	return result, s.spend(len(m))
 }

@@ -35,7 +35,7 @@ func (s *state) call(v any, name string, args []any) (any, error) {
 	case *jsonpath.Member:
 		switch name {
 		case "getKey/0":
-			return v.Name, nil
+			return v.Key().Value, nil
 		case "getValue/0":
 			return v.Value, nil
 		}
@@ -188,10 +188,10 @@ func (s *state) indexOf(l *jsonpath.List, v any) (int, error) {
 }
 
 func (s *state) callMap(m *jsonpath.Map, name string, args []any) (any, error) {
-	key := ""
+	var key jsonpath.Key
 	if len(args) > 0 {
 		var err error
-		if key, err = s.text(args[0]); err != nil {
+		if key, err = s.key(args[0]); err != nil {
 			return nil, err
 		}
 	}
@@ -201,24 +201,24 @@ func (s *state) callMap(m *jsonpath.Map, name string, args []any) (any, error) {
 	case "isEmpty/0":
 		return m.Len() == 0, nil
 	case "get/1":
-		v, _ := m.Get(key)
+		v, _ := m.Load(key)
 		return v, nil
 	case "getOrDefault/2":
-		if v, ok := m.Get(key); ok {
+		if v, ok := m.Load(key); ok {
 			return v, nil
 		}
 		return args[1], nil
 	case "put/2":
-		return m.Put(key, args[1]), s.spend(1)
+		return m.Store(key, args[1]), s.spend(1)
 	case "putIfAbsent/2":
-		if v, ok := m.Get(key); ok && v != nil {
+		if v, ok := m.Load(key); ok && v != nil {
 			return v, nil
 		}
-		return m.Put(key, args[1]), s.spend(1)
+		return m.Store(key, args[1]), s.spend(1)
 	case "putAll/1":
 		if more, ok := args[0].(*jsonpath.Map); ok {
 			for _, member := range slices.Clone(more.Members()) {
-				m.Put(member.Name, member.Value)
+				m.Store(member.Key(), member.Value)
 			}
 			return nil, s.spend(more.Len())
 		}
@@ -227,17 +227,17 @@ func (s *state) callMap(m *jsonpath.Map, name string, args []any) (any, error) {
 	case "clear/0":
 		m.Clear()
 	case "containsKey/1":
-		_, ok := m.Get(key)
+		_, ok := m.Load(key)
 		return ok, nil
 	case "containsValue/1":
 		i, err := s.indexOf(listed(m, func(m *jsonpath.Member) any { return m.Value }), args[0])
 		return i >= 0, err
 	case "keySet/0":
-		return listed(m, func(m *jsonpath.Member) any { return m.Name }), s.spend(m.Len())
+		return listed(m, func(m *jsonpath.Member) any { return m.Key().Value }), s.spend(m.Len())
 	case "values/0":
 		return listed(m, func(m *jsonpath.Member) any { return m.Value }), s.spend(m.Len())
 	case "entrySet/0":
-		return listed(m, func(m *jsonpath.Member) any { return &jsonpath.Member{Name: m.Name, Value: m.Value} }), s.spend(m.Len())
+		return listed(m, func(m *jsonpath.Member) any { return new(*m) }), s.spend(m.Len())
 	}
 	return nil, nil
 }

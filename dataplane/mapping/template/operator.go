@@ -320,7 +320,7 @@ func (s *state) same(a, b any, depth int) (bool, error) {
 			return false, nil
 		}
 		for _, m := range x.Members() {
-			v, ok := y.Get(m.Name)
+			v, ok := y.Load(m.Key())
 			if !ok {
 				return false, nil
 			}

@@ -133,7 +133,7 @@ func (s *state) property(v any, name string) any {
 	case *jsonpath.Member:
 		switch name {
 		case "key":
-			return v.Name
+			return v.Key().Value
 		case "value":
 			return v.Value
 		}
@@ -182,11 +182,15 @@ func (s *state) index(v, key any) (any, error) {
 		}
 		return item(list, i)
 	}
-	name, err := s.text(key)
+	member, err := s.key(key)
 	if err != nil {
 		return nil, err
 	}
-	return s.property(v, name), nil
+	if m, ok := v.(*jsonpath.Map); ok {
+		value, _ := m.Load(member)
+		return value, nil
+	}
+	return s.property(v, member.Text), nil
 }
 
 // assign sets the variable, property or item that the reference names. It does nothing if the containing
@@ -223,15 +227,15 @@ func (r *reference) assign(s *state, v any) error {
 		}
 		return positioned(err, last.at)
 	}
-	name, err := s.text(key)
+	member, err := s.key(key)
 	if err != nil {
 		return err
 	}
 	switch target := target.(type) {
 	case *jsonpath.Map:
-		target.Put(name, v)
+		target.Store(member, v)
 	case contextObject:
-		err = target.set(s, name, v)
+		err = target.set(s, member.Text, v)
 	}
 	return positioned(err, last.at)
 }

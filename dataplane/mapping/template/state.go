@@ -165,12 +165,22 @@ func (s *state) evalPlain(e expr) (any, error) {
 	return s.plain(v)
 }
 
-func (s *state) evalText(e expr) (string, error) {
+func (s *state) evalKey(e expr) (jsonpath.Key, error) {
 	v, err := e.eval(s)
 	if err != nil {
-		return "", err
+		return jsonpath.Key{}, err
 	}
-	return s.text(v)
+	return s.key(v)
+}
+
+// key converts a value to the key of a map.
+func (s *state) key(v any) (jsonpath.Key, error) {
+	v, err := s.plain(v)
+	if err != nil {
+		return jsonpath.Key{}, err
+	}
+	text, err := s.text(v)
+	return jsonpath.Key{Value: v, Text: text}, err
 }
 
 // positioned adds the template position to an error.
