@@ -142,10 +142,17 @@ func (s *Server) serveTCP(ctx context.Context, f flow, c client) error {
 	g := e.balancer.chooseGroup(e.defaultAction())
 	current := s.current.Load()
 	f.chosenAt = time.Now()
-	f.usesDNS = !current.table.IsVPCLink(e.Entrance, c.source.Addr())
+	isLink := current.table.IsVPCLink(e.Entrance, c.source.Addr())
+	refuse := func(cause error) error {
+		if isLink {
+			simpath.Refuse(c.Conn, cause)
+		}
+		return cause
+	}
+	f.usesDNS = !isLink
 	t := g.chooseTarget(e.node, f.usesDNS)
 	if t == nil {
-		return errNoTargets
+		return refuse(errNoTargets)
 	}
 	path, preserved := current.pathTo(e, t, c.source.Addr())
 	f.target = t
@@ -165,8 +172,9 @@ func (s *Server) serveTCP(ctx context.Context, f flow, c client) error {
 	if err != nil {
 		if path.GetDown() {
 			f.cutSilently()
+			return err
 		}
-		return err
+		return refuse(err)
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
@@ -184,7 +192,7 @@ func (s *Server) serveTCP(ctx context.Context, f flow, c client) error {
 		}
 		secured := tls.Client(conn, config)
 		if err := handshake(ctx, secured); err != nil {
-			return err
+			return refuse(err)
 		}
 		upstream = secured
 	}

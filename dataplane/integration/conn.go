@@ -49,10 +49,16 @@ func (c *conn) Read(p []byte) (int, error) {
 	c.reading.Lock()
 	defer c.reading.Unlock()
 	n, err := c.Conn.Read(p)
-	if n > 0 {
-		c.answers.Store(true)
+	if n > 0 && !c.answers.Swap(true) {
+		// A TLS listener sends its refusal after the handshake, so the wire has not recognized it.
+		if refusal := linkRefusal(p[:n]); refusal != nil {
+			return 0, refusal
+		}
 	}
 	switch {
+	case errors.Is(err, errLink):
+		// The refusal counts as an early response, so that an error of Write does not replace it.
+		c.answers.Store(true)
 	case err == io.EOF:
 		c.ended.Store(true)
 	case errors.Is(err, syscall.ECONNRESET):
@@ -130,6 +136,7 @@ type wire struct {
 	// counts is true if the kernel reports how many bytes the peer has acknowledged.
 	counts  bool
 	written atomic.Int64
+	hasRead atomic.Bool
 	resets  netx.ResetTracker
 
 	mu     sync.Mutex
@@ -142,7 +149,13 @@ func (w *wire) Read(p []byte) (int, error) {
 	if w.closedToTLS.Load() {
 		return 0, errDry
 	}
-	return w.resets.Read(w.Conn, p)
+	n, err := w.resets.Read(w.Conn, p)
+	if n > 0 && !w.hasRead.Swap(true) {
+		if refusal := linkRefusal(p[:n]); refusal != nil {
+			return 0, refusal
+		}
+	}
+	return n, err
 }
 
 func (w *wire) Write(p []byte) (int, error) {

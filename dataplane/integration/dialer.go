@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"net"
 
@@ -49,7 +50,7 @@ func (d dialer) secured(ctx context.Context, network, address string) (*conn, er
 	if err := c.secure(ctx, d.tlsConfig(name, l)); err != nil {
 		_ = c.Close()
 		err = fmt.Errorf("TLS handshake with %s: %w", name, err)
-		if l != nil {
+		if l != nil && !errors.Is(err, errLink) {
 			err = fmt.Errorf("%w: %w", errLink, err)
 		}
 		return nil, err

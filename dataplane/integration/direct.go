@@ -111,7 +111,7 @@ func (d *direct) RoundTrip(r *http.Request) (*http.Response, error) {
 		switch {
 		case err == nil:
 			return res, nil
-		case !reused && safe, ctx.Err() != nil:
+		case !reused && safe, ctx.Err() != nil, errors.Is(err, errLink):
 			return nil, err
 		case reused && (safe && !l.received || l.conn.untouched(sent)):
 			if r.GetBody != nil {

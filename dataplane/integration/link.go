@@ -41,6 +41,14 @@ const linkTimeout = 10 * time.Second
 // configuration error, with status 500.
 var errLink = errors.New("no connection through the VPC link")
 
+// linkRefusal returns an error if the first bytes of a connection say that the load balancer has reached no target.
+func linkRefusal(first []byte) error {
+	if err := simpath.Refusal(first); err != nil {
+		return fmt.Errorf("%w: %w", errLink, err)
+	}
+	return nil
+}
+
 // hop is an address of a load balancer.
 type hop struct {
 	address string

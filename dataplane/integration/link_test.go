@@ -1,6 +1,9 @@
 package integration
 
 import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -11,6 +14,7 @@ import (
 
 	"github.com/posternhq/postern/dataplane/mapping"
 	"github.com/posternhq/postern/dataplane/route"
+	"github.com/posternhq/postern/dataplane/simpath"
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	"github.com/posternhq/postern/internal/freeport"
 	"github.com/posternhq/postern/internal/netx"
@@ -141,5 +145,49 @@ func TestBrokenLinks(t *testing.T) {
 		if err := mapping.Compile(in, mapping.API{}).Broken(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %s", connection, err, want)
 		}
+	}
+}
+
+// An unreachable target is a configuration error, unlike a target that closes the connection without a response.
+func TestLinkWithoutTarget(t *testing.T) {
+	secured := httptest.NewTLSServer(nil)
+	defer secured.Close()
+	roots := x509.NewCertPool()
+	roots.AddCert(secured.Certificate())
+	refuse := func(conn net.Conn) { simpath.Refuse(conn, errors.New("sg-1 blocks it")) }
+	for name, c := range map[string]struct {
+		scheme string
+		serve  func(net.Conn)
+		want   Fault
+	}{
+		"HTTP":              {"http", refuse, Misconfigured},
+		"TLS to the target": {"https", refuse, Misconfigured},
+		"TLS to the listener": {"https", func(conn net.Conn) {
+			if server := tls.Server(conn, secured.TLS); server.Handshake() == nil {
+				refuse(server)
+			}
+		}, Misconfigured},
+		"the target closes": {"http", func(net.Conn) {}, Network},
+	} {
+		t.Run(name, func(t *testing.T) {
+			listener, err := net.Listen("tcp", "127.0.0.1:0")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer listener.Close()
+			go func() {
+				if conn, err := listener.Accept(); err == nil {
+					defer conn.Close()
+					c.serve(conn)
+				}
+			}()
+			p := New(Config{Network: netx.Host(), RootCAs: roots})
+			defer p.Close()
+			at := []loadbalancer.Address{parseAddress(listener.Addr().String())}
+			_, fault, err := linked(t, p, c.scheme+"://example.com/", at, nil)
+			if fault != c.want || fault == Misconfigured && !strings.Contains(err.Error(), "sg-1 blocks it") {
+				t.Errorf("got the fault %v (%v), want %v", fault, err, c.want)
+			}
+		})
 	}
 }

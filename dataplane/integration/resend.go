@@ -41,7 +41,7 @@ func (s *resender) RoundTrip(r *http.Request) (*http.Response, error) {
 	res, err := s.once.RoundTrip(r.WithContext(httptrace.WithClientTrace(r.Context(), &httptrace.ClientTrace{
 		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
 	})))
-	if err != nil && connected.Load() && !safe && r.Context().Err() == nil {
+	if err != nil && connected.Load() && !isDialError(err) && !safe && r.Context().Err() == nil {
 		return nil, fmt.Errorf("%w; the request was not sent again, because the backend may have processed it", err)
 	}
 	return res, err

@@ -11,6 +11,7 @@ import (
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
+	"github.com/posternhq/postern/internal/vpc/topology"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -84,7 +85,9 @@ func (t *trace) linkFailure(p *adminv1.ConnectionPath, b *reach.Balancer, leg re
 	protocol := balancing.ListenerOn(b.LoadBalancer, t.target.port).GetListener().GetProtocol()
 	last := p.GetHops()[len(p.GetHops())-1]
 	inHandshake := t.target.url.Scheme == "https" && (protocol == loadbalancer.TCP || last.GetKind() == hopkind.TLS)
-	if !leg.Passes() || inHandshake {
+	// The load balancer refuses the connection if it reaches no target, but an outage leaves the request unanswered.
+	lacksTarget := last.GetKind() != hopkind.TLS && last.GetKind() != topology.KindOutage
+	if !leg.Passes() || inHandshake || lacksTarget {
 		return edgev1.BackendFailure_BACKEND_FAILURE_CONFIGURATION
 	}
 	return edgev1.BackendFailure_BACKEND_FAILURE_NETWORK
