@@ -223,7 +223,7 @@ paths: {/: {get: {responses: {200: {}}}, post: {security: [{signed: []}], respon
 components:
   securitySchemes:
     signed: {type: apiKey, name: Authorization, in: header, x-amazon-apigateway-authtype: awsSigv4}
-    who: {type: apiKey, name: Token, in: header, x-amazon-apigateway-authorizer: {type: token, authorizerUri: 'arn:other'}}
+    who: {type: apiKey, name: Token, in: header, x-amazon-apigateway-authtype: custom, x-amazon-apigateway-authorizer: {type: token, authorizerUri: 'arn:other'}}
 `
 
 func statement(effect, action, resource, condition string) string {

@@ -53,7 +53,7 @@ func TestPassRole(t *testing.T) {
 	const head = "openapi: 3.0.1\ninfo: {title: Shop}\n"
 	integration := head + "paths: {/: {get: {x-amazon-apigateway-integration: {type: mock, credentials: '" + adminRole + "'}}}}"
 	authorizer := head + "paths: {}\ncomponents: {securitySchemes: {who: {type: apiKey, name: Token, in: header, " +
-		"x-amazon-apigateway-authorizer: {type: token, authorizerUri: 'arn:f', authorizerCredentials: '" + adminRole + "'}}}}"
+		"x-amazon-apigateway-authtype: custom, x-amazon-apigateway-authorizer: {type: token, authorizerUri: 'arn:f', authorizerCredentials: '" + adminRole + "'}}}}"
 	allButPassing := `{"Statement":{"Effect":"Allow","NotAction":"iam:PassRole","Resource":"*"}}`
 	passingTo := func(service string) string {
 		return statement("Allow", "iam:PassRole", adminRole, `{"StringEquals":{"iam:PassedToService":"`+service+`.amazonaws.com"}}`)

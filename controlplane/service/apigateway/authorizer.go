@@ -76,7 +76,7 @@ func (s *server) CreateAuthorizer(ctx context.Context, req *apigatewayv1.CreateA
 // It leaves a missing result TTL unset; the default TTL then applies to the authorizer's cache.
 func fillAuthorizer(m *apigatewayv1.Authorizer) {
 	if m.AuthType == nil {
-		m.AuthType = new(strings.ToLower(openapi.AuthorizationType(m)))
+		m.AuthType = new(openapi.DefaultAuthType(m))
 	}
 	if m.IdentitySource == nil && m.GetType() != authorizerRequest {
 		m.IdentitySource = new(defaultIdentitySource)

@@ -232,6 +232,7 @@ func TestMergeChecksAuthorizers(t *testing.T) {
 	a := newTestAPI(t)
 	id := a.importAPI(shop).GetId()
 	_, err := a.PutRestApi(a.ctx, &apigatewayv1.PutRestApiRequest{RestApiId: id, Body: []byte(`{"swagger": "2.0", "securityDefinitions": {"who": {"type": "apiKey",
+		"x-amazon-apigateway-authtype": "cognito_user_pools",
 		"x-amazon-apigateway-authorizer": {"type": "cognito_user_pools", "providerARNs": ["arn:aws:cognito-idp:us-west-2:123456789012:userpool/a"]}}}}`)})
 	servicetest.WantError(t, err, apierr.KindInvalid, "Errors found during import:\n"+
 		"\tUnable to change authorizer 'who': GET /orders/{id}, which the import keeps, needs an authorizer for CUSTOM (line 1, column 44)")

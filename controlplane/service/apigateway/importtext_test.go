@@ -45,7 +45,8 @@ func TestImportedPartsAreWrittenLikeAWSs(t *testing.T) {
 	a := newTestAPI(t)
 	id := a.importAPI(`{"swagger": "2.0", "definitions": {"user": {"description": "one", "type": "object", "additionalProperties": {}, "properties": {
 		"tags": {"type": "array", "items": {"enum": ["a", 1], "type": "string"}}}, "required": ["tags"], "allOf": [{"title": "x"}, {}]}},
-		"securityDefinitions": {"gate": {"type": "apiKey", "name": "Authorization", "in": "header", "x-amazon-apigateway-authorizer": {"type": "token", "authorizerUri": "` + functionURI("f") + `"}}}}`).GetId()
+		"securityDefinitions": {"gate": {"type": "apiKey", "name": "Authorization", "in": "header", "x-amazon-apigateway-authtype": "custom",
+		"x-amazon-apigateway-authorizer": {"type": "token", "authorizerUri": "` + functionURI("f") + `"}}}}`).GetId()
 	const want = `{
   "required" : [ "tags" ],
   "type" : "object",

@@ -20,8 +20,8 @@ components:
   securitySchemes:
     key: {type: apiKey, name: x-api-key, in: header}
     iam: {type: apiKey, name: Authorization, in: header, x-amazon-apigateway-authtype: awsSigv4}
-    who: {type: apiKey, name: Authorization, in: header, x-amazon-apigateway-authorizer: {type: token, authorizerUri: a}}
-    pool: {type: apiKey, name: Authorization, in: header, x-amazon-apigateway-authorizer: {type: cognito_user_pools, providerARNs: [one]}}
+    who: {type: apiKey, name: Authorization, in: header, x-amazon-apigateway-authtype: custom, x-amazon-apigateway-authorizer: {type: token, authorizerUri: a}}
+    pool: {type: apiKey, name: Authorization, in: header, x-amazon-apigateway-authtype: cognito_user_pools, x-amazon-apigateway-authorizer: {type: cognito_user_pools, providerARNs: [one]}}
     login: {type: apiKey, name: Authorization, in: header, x-amazon-apigateway-authorizer: {type: jwt, jwtConfiguration: {
       defaultAlgorithms: [RS256],
       issuers: [{issuer: idp, audiences: [app], additionalClaims: [{claimName: team, required: true, expectedValues: [red]}]}]}}}

@@ -105,7 +105,7 @@ paths:
 components:
   parameters: {p: {in: query, name: p, required: yes}}
   schemas: {A: {nullable: true, properties: {example: {example: 1, $ref: '#/components/schemas/A/properties/b'}, b: {}}}}
-  securitySchemes: {key: {type: apiKey, in: header, name: X-API-KEY}, login: {type: http, x-amazon-apigateway-authorizer: {type: token, authorizerUri: a}}}
+  securitySchemes: {key: {type: apiKey, in: header, name: X-API-KEY}, login: {type: http, x-amazon-apigateway-authtype: custom, x-amazon-apigateway-authorizer: {type: token, authorizerUri: a}}}
 `
 
 func FuzzDefinition(f *testing.F) {
@@ -215,5 +215,23 @@ func TestWarningsQuote(t *testing.T) {
 	}
 	if !slices.Equal(got.Warnings, want) {
 		t.Errorf("got  %q\nwant %q", got.Warnings, want)
+	}
+}
+
+func TestAuthorizerNeedsAuthType(t *testing.T) {
+	const definition = `{swagger: "2.0", info: {title: a}, paths: {/a: {get: {security: [{gate: []}]}}},
+		securityDefinitions: {gate: {type: apiKey, name: Authorization, in: header, %s x-amazon-apigateway-authorizer: {type: %s}}}}`
+	for kind, authType := range map[string]string{"token": "custom", "request": "custom", "cognito_user_pools": "cognito_user_pools"} {
+		member := extAuthType + ": " + authType
+		if got := read(t, fmt.Appendf(nil, definition, member+",", kind)); len(got.Content.Authorizers) != 1 {
+			t.Errorf("%s with an authtype: got the authorizers %v, want one", kind, got.Content.Authorizers)
+		}
+		got := read(t, fmt.Appendf(nil, definition, "", kind))
+		if len(got.Content.Authorizers) != 0 || !strings.Contains(fmt.Sprint(got.Warnings), "not be secured") {
+			t.Errorf("%s: got the authorizers %v and the warnings %q, want an open method", kind, got.Content.Authorizers, got.Warnings)
+		}
+		if !strings.Contains(fmt.Sprint(got.Notes), "add "+member) {
+			t.Errorf("%s: the notes %q lack %s", kind, got.Notes, member)
+		}
 	}
 }

@@ -34,7 +34,7 @@ func (r *reader) readSchemes() {
 		r.expect(v, expectedScheme, place+f.Key)
 		s := &scheme{}
 		switch {
-		case !v.Get(extAuthorizer).IsNull():
+		case r.definesAuthorizer(f, v, authType):
 			s.authorizer = r.authorizer(f, v, name, authType)
 		case strings.HasPrefix(strings.ToLower(authType), "aws"):
 			s.iam = true
@@ -45,6 +45,25 @@ func (r *reader) readSchemes() {
 		}
 		r.schemes[f.Key] = s
 	}
+}
+
+// definesAuthorizer reports whether a security scheme becomes an authorizer. AWS ignores an authorizer whose scheme
+// has no authtype. That does not apply to JWT authorizers, which AWS's REST APIs lack.
+func (r *reader) definesAuthorizer(f document.Field, v *document.Value, authType string) bool {
+	own := v.Get(extAuthorizer)
+	if own.IsNull() {
+		return false
+	}
+	if authType != "" {
+		return true
+	}
+	kind := strings.ToUpper(r.text(r.part(own).Get("type")))
+	if kind == jwt {
+		return true
+	}
+	r.note("the authorizer %s is ignored, as on AWS, so it protects no method: add %s: %s to its security scheme (line %d)",
+		f.Key, extAuthType, DefaultAuthType(&apigatewayv1.Authorizer{Type: &kind}), f.At.Line)
+	return false
 }
 
 func (r *reader) authorizer(f document.Field, v *document.Value, header, authType string) *apigatewayv1.Authorizer {
@@ -125,6 +144,9 @@ func AuthorizationType(by *apigatewayv1.Authorizer) string {
 	}
 	return "CUSTOM"
 }
+
+// DefaultAuthType returns the usual authType of an authorizer.
+func DefaultAuthType(m *apigatewayv1.Authorizer) string { return strings.ToLower(AuthorizationType(m)) }
 
 func (r *reader) useAuthorizer(m *apigatewayv1.Method, by *apigatewayv1.Authorizer, scopes *document.Value) {
 	m.AuthorizationType = new(AuthorizationType(by))

@@ -407,7 +407,8 @@ func (w *writer) securitySchemes() *document.Value {
 		}
 		name := w.names[m.GetId()]
 		if w.Authorizers {
-			scheme(name, header, field(extAuthType, optional(m.GetAuthType())), field(extAuthorizer, authorizerMembers.write(w, m)))
+			authType := cmp.Or(m.GetAuthType(), DefaultAuthType(m))
+			scheme(name, header, field(extAuthType, text(authType)), field(extAuthorizer, authorizerMembers.write(w, m)))
 		} else {
 			scheme(name, header)
 		}
