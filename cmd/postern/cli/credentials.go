@@ -19,6 +19,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 
 	"github.com/posternhq/postern/internal/file/textfile"
+	"github.com/posternhq/postern/internal/pattern"
 )
 
 // This file loads AWS credentials from the same sources as the SDK's default credential chain, except for
@@ -132,9 +133,7 @@ func readProfile(ctx context.Context, env config.EnvConfig) (config.SharedConfig
 				"%s: save it as UTF-8 without a byte-order mark, and with the line ends of this system", name)
 		}
 	}
-	profile, err := config.LoadSharedConfigProfile(ctx, name, func(o *config.LoadSharedConfigOptions) {
-		o.CredentialsFiles, o.ConfigFiles = []string{keyFile}, []string{file}
-	})
+	profile, err := loadProfile(ctx, name, keyFile, file)
 	if missing, ok := errors.AsType[config.SharedConfigProfileNotExistError](err); ok && missing.Profile == name {
 		if env.SharedConfigProfile == "" {
 			return config.SharedConfig{}, nil
@@ -145,6 +144,30 @@ func readProfile(ctx context.Context, env config.EnvConfig) (config.SharedConfig
 		return profile, fmt.Errorf("read the profile %s: %w", name, err)
 	}
 	return profile, nil
+}
+
+// quotedSection matches a header such as [profile "work"]. The AWS CLI writes quotes if a name contains a space.
+var quotedSection = pattern.Lazy(`(?m)^[ \t]*\[(profile|services|sso-session)[ \t]+(?:"([^"\n]+)"|'([^'\n]+)')[ \t]*\]`)
+
+// loadProfile reads a profile with the SDK. Unlike the AWS CLI, the SDK takes the quotes in a header for a part of the
+// name. It reads only files, so it gets a private, temporary copy without such quotes.
+func loadProfile(ctx context.Context, name, keyFile, configFile string) (config.SharedConfig, error) {
+	if text, err := textfile.ReadRaw(configFile); err == nil && quotedSection().Match(text) {
+		unquoted, err := os.CreateTemp("", "postern-aws-config-")
+		if err != nil {
+			return config.SharedConfig{}, err
+		}
+		defer os.Remove(unquoted.Name())
+		_, err = unquoted.Write(quotedSection().ReplaceAll(text, []byte("[$1 $2$3]")))
+		if err := errors.Join(err, unquoted.Close()); err != nil {
+			return config.SharedConfig{}, err
+		}
+		configFile = unquoted.Name()
+	}
+	return config.LoadSharedConfigProfile(ctx, name, func(o *config.LoadSharedConfigOptions) {
+		o.CredentialsFiles = []string{keyFile}
+		o.ConfigFiles = []string{configFile}
+	})
 }
 
 // underHome expands a leading ~ as the AWS CLI does, because variables are not always set by a shell.

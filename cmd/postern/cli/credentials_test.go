@@ -58,6 +58,9 @@ func TestProfiles(t *testing.T) {
 		"a token":            {"", "[profile work]\nrole_arn = arn:x\nweb_identity_token_file = /x\n", "", "", "web_identity_token_file: postern does not use it"},
 		"single sign-on": {"", "[profile work]\nsso_session = s\nsso_account_id = 1\nsso_role_name = r\n[sso-session s]\nsso_region = us-east-1\nsso_start_url = https://example.com\n",
 			"", "", "sso_session: postern does not use it"},
+		"a quoted name": {work, "[profile \"work\"]\r\nregion = eu-west-2\r\n", "A", "eu-west-2", ""},
+		"a quoted source": {"", "[profile 'my base']\naws_access_key_id = A\naws_secret_access_key = a\n" +
+			"[profile work]\n" + region + "role_arn = arn:x\nsource_profile = my base\n", "arn:x/t", "us-west-2", ""},
 		"a mark":   {"\ufeff" + work, "", "", "", "save it as UTF-8 without a byte-order mark"},
 		"no keys":  {"", "[profile work]\nregion = eu-west-2\n", "", "", "AWS_PROFILE=work names no access key"},
 		"no quote": {"[work\naws_access_key_id = A\n", "", "", "", "work"},
