@@ -693,3 +693,16 @@ func TestValuesAndNamesAsPeopleWriteThem(t *testing.T) {
 	}
 	l.mustChange(id, `DELETE 0\05725.example.com 60 PTR a.example.com`)
 }
+
+// RFC 2317 delegates a part of a reverse zone through names that contain a slash.
+func TestClasslessDelegation(t *testing.T) {
+	l := newZoneLab(t)
+	id := l.makeZone("2.0.192.in-addr.arpa", "")
+	l.mustChange(id, "CREATE 1.2.0.192.in-addr.arpa 60 CNAME 1.0/25.2.0.192.in-addr.arpa")
+	if got := l.sets(id); !slices.Contains(got, "1.2.0.192.in-addr.arpa. CNAME 1.0/25.2.0.192.in-addr.arpa") {
+		t.Errorf("the record sets %q lack the CNAME record", got)
+	}
+	if _, err := zone.NewChange(&dnsv1.Change{Change: l.newest(), Index: 1}); err != nil {
+		t.Errorf("the name servers refuse the change: %v", err)
+	}
+}
