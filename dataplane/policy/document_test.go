@@ -231,3 +231,19 @@ func FuzzUnwrap(f *testing.F) {
 		}
 	})
 }
+
+func TestStraySyntaxIsNamed(t *testing.T) {
+	for text, want := range map[string]string{
+		"{\n\"Statement\": [],\n}":      "a trailing comma",
+		"{\n// all\n\"Statement\": []}": "a comment",
+		"\n```json\n{}\n```":            "a Markdown fence",
+	} {
+		_, err := policy.Parse([]byte(text))
+		if e, ok := errors.AsType[*policy.Error](err); !ok || e.Line != 2 || !strings.Contains(e.Message, want) {
+			t.Errorf("Parse(%q) = %v, want %s in line 2", text, err, want)
+		}
+		if _, err := policy.Unwrap(text); err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("Unwrap(%q) = %v, want %s", text, err, want)
+		}
+	}
+}

@@ -89,6 +89,9 @@ func readJSON(src *source) (jsonNode, *Error) {
 }
 
 func (r *jsonReader) errorf(format string, args ...any) *Error {
+	if stray, found := lookalike.FindStray(r.src.text); found {
+		return r.src.errorf("", stray.Offset, "not JSON: found %s", stray.Kind)
+	}
 	err := r.src.errorf("", r.pos, format, args...)
 	if c, found := lookalike.InJSON(r.src.text, r.pos); found {
 		err.Message += c.Note(string(r.src.text))
@@ -118,11 +121,11 @@ func (r *jsonReader) peek() byte {
 
 func (r *jsonReader) readValue(depth int) (jsonNode, *Error) {
 	if depth > maxDepth {
-		return jsonNode{}, r.errorf("nested deeper than %d levels", maxDepth)
+		return jsonNode{}, r.src.errorf("", r.pos, "nested deeper than %d levels", maxDepth)
 	}
 	r.values++
 	if r.values > maxJSONValues {
-		return jsonNode{}, r.errorf("the document has more than %d keys and list items", maxJSONValues)
+		return jsonNode{}, r.src.errorf("", r.pos, "the document has more than %d keys and list items", maxJSONValues)
 	}
 	c := r.peek()
 	n := jsonNode{offset: r.pos}

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/posternhq/postern/dataplane/policy/lookalike"
 )
 
 // Target is the API that a resource policy is saved on.
@@ -155,7 +157,13 @@ func Escape(doc string) string {
 	return strings.ReplaceAll(string(quoted[1:len(quoted)-1]), "/", `\/`)
 }
 
-var errNotDocument = errors.New("policy is neither a JSON document nor a quoted or escaped one")
+func errNotDocument(text string) error {
+	message := "policy is neither a JSON document nor a quoted or escaped one"
+	if stray, found := lookalike.FindStray([]byte(text)); found {
+		message += stray.Note()
+	}
+	return errors.New(message)
+}
 
 // Unwrap returns the plain JSON of a policy that a client sent. The client's text may have an extra layer
 // of quotes, as in an example in the AWS documentation, or may be in the escaped form that API Gateway
@@ -179,12 +187,12 @@ func Unwrap(s string) (string, error) {
 		default:
 			plain, ok := unescape(text)
 			if !ok {
-				return "", errNotDocument
+				return "", errNotDocument(s)
 			}
 			text = strings.TrimSpace(plain)
 		}
 	}
-	return "", errNotDocument
+	return "", errNotDocument(s)
 }
 
 // looksLikePlainObject guesses whether text that is not valid JSON was meant as a plain object rather than an escaped

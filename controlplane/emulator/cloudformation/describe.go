@@ -286,7 +286,7 @@ func (s *Server) summarized(ctx context.Context, body, address, stack string) (*
 		if err != nil {
 			return nil, err
 		}
-		return template.Parse(found.GetTemplateBody())
+		return template.ParseStored(found.GetTemplateBody())
 	}
 	text, err := s.templateText(ctx, body, address)
 	if err != nil {

@@ -247,5 +247,5 @@ func templateOf(version *statev1.StackVersion) (*template.Template, error) {
 		// have removed all of this template's resources.
 		return template.Read(tree.Decode(text))
 	}
-	return template.Parse(version.GetTemplate())
+	return template.ParseStored(version.GetTemplate())
 }

@@ -1,6 +1,7 @@
 // Package lookalike finds the characters that wikis, chats and word processors substitute for
 // ASCII: typographic quotes, dashes, and no-break or zero-width spaces. They are hard or impossible
-// to see, so an error about text that contains one must name it.
+// to see, so an error about text that contains one must name it. It also finds the syntax that only
+// looks like JSON: trailing commas, comments and Markdown fences.
 //
 // The package never replaces a character, because AWS does not either. It serves policies, YAML and
 // JSON documents, and the command line. It is located here because package policy imports nothing
@@ -82,8 +83,9 @@ func (c Char) String() string {
 
 // Position returns the character's line and column in the string in which it was found. Both count
 // from 1.
-func (c Char) Position(s string) (line, column int) {
-	before := s[:c.Offset]
+func (c Char) Position(s string) (line, column int) { return positionAfter(s[:c.Offset]) }
+
+func positionAfter(before string) (line, column int) {
 	lineStart := strings.LastIndexByte(before, '\n') + 1
 	return strings.Count(before, "\n") + 1, utf8.RuneCountInString(before[lineStart:]) + 1
 }
@@ -164,12 +166,15 @@ func (c Char) Note(s string) string {
 	return fmt.Sprintf("; at line %d, column %d is %s", line, column, c)
 }
 
-// ExplainJSON adds a Note to a syntax error that encoding/json returned for text, if a lookalike
-// explains the error. It returns other errors unchanged.
+// ExplainJSON adds a Note to a syntax error that encoding/json returned for text, if a lookalike or
+// stray syntax explains the error. It returns other errors unchanged.
 func ExplainJSON(err error, text []byte) error {
 	syntax, ok := errors.AsType[*json.SyntaxError](err)
 	if !ok {
 		return err
+	}
+	if stray, found := FindStray(text); found {
+		return fmt.Errorf("%w%s", err, stray.Note())
 	}
 	if c, found := InJSON(text, int(syntax.Offset)-1); found {
 		return fmt.Errorf("%w%s", err, c.Note(string(text)))

@@ -42,3 +42,27 @@ func TestExplainJSON(t *testing.T) {
 		}
 	}
 }
+
+func TestFindStray(t *testing.T) {
+	for text, want := range map[string]string{
+		"{\"a\": 1,\r\n}":           "line 1, column 8 is a trailing comma",
+		"{}\n{}\n[1, ]":             "line 3, column 3 is a trailing comma",
+		"{},\n":                     "line 1, column 3 is a trailing comma",
+		"{\"a\": \"//\",\n // b\n}": "line 2, column 2 is a comment",
+		"/* a */ {}":                "line 1, column 1 is a comment",
+		"{} # a":                    "line 1, column 4 is a comment",
+		"```json\n{}\n```":          "line 1, column 1 is a Markdown fence",
+		"{}\n```":                   "line 2, column 1 is a Markdown fence",
+		"Here it is:\n```\n{}":      "line 2, column 1 is a Markdown fence",
+		`{"a": ",] // #"}`:          "",
+		`{"a: "http://b"}`:          "",
+		`{a: [1,]}`:                 "",
+		`[1,`:                       "",
+		``:                          "",
+	} {
+		stray, found := FindStray([]byte(text))
+		if found != (want != "") || !strings.Contains(stray.Note(), want) {
+			t.Errorf("%q: got %q, %v, want %q", text, stray.Note(), found, want)
+		}
+	}
+}

@@ -103,7 +103,8 @@ func ParseGenerated(text []byte, maxBytes int) (*Value, error) {
 }
 
 // ParseLax is like Parse, but follows CloudFormation. A map may contain a key twice, and both entries
-// appear in Fields. Unquoted yes, no, on and off are booleans, as in YAML 1.1.
+// appear in Fields. Unquoted yes, no, on and off are booleans, as in YAML 1.1. Stored templates must stay
+// readable, so ParseLax leaves FindStray to the caller.
 func ParseLax(text []byte, maxBytes int) (*Value, error) { return parse(text, maxBytes, lax) }
 
 // dialect selects the rules of Parse, ParseGenerated or ParseLax.
@@ -125,6 +126,11 @@ func parse(text []byte, maxBytes int, rules dialect) (*Value, error) {
 	}
 	if wrong, ok := errors.AsType[*textfile.ByteError](textfile.Check(text)); ok {
 		return nil, &Error{Line: wrong.Line, Column: wrong.Column, Message: wrong.Message()}
+	}
+	if rules != lax {
+		if stray, found := FindStray(text); found {
+			return nil, strayError(stray)
+		}
 	}
 	maxAliased := min(max(maxBytes, minAliasLimit), maxAliasLimit)
 	if trimmed := bytes.TrimLeft(text, " \t\r\n"); len(trimmed) > 0 && (trimmed[0] == '{' || trimmed[0] == '[') {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"unicode/utf8"
 
+	"github.com/posternhq/postern/dataplane/policy/lookalike"
 	"github.com/posternhq/postern/internal/file/textfile"
 )
 
@@ -50,8 +51,11 @@ func checkYAMLEntries(text []byte) error {
 }
 
 // CheckJSON applies the limits of Parse, and its rule against repeated keys, to a value that encoding/json is about to
-// decode. It leaves syntax errors to that decoder.
+// decode. It names a trailing comma, a comment or a Markdown fence, and leaves other syntax errors to that decoder.
 func CheckJSON(text []byte) error {
+	if stray, found := lookalike.FindStray(text); found {
+		return strayError(stray)
+	}
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	if decoder.Decode(new(json.RawMessage)) != nil {
 		return nil

@@ -1,6 +1,7 @@
 package document
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 
@@ -76,4 +77,20 @@ func PastedNote(text string) string {
 		offset += len(line)
 	}
 	return ""
+}
+
+// FindStray returns the trailing comma, comment or Markdown fence that makes a JSON document invalid. Such a document
+// must not be read as YAML, which would hide the error or take a comment for a part of a key. FindStray finds nothing in
+// a document that uses YAML's own syntax first, such as an unquoted key or a comment that begins with #.
+func FindStray(text []byte) (lookalike.Stray, bool) {
+	start := bytes.TrimLeft(text, " \t\r\n")
+	if len(start) == 0 || !bytes.ContainsAny(start[:1], "{[/") && !lookalike.IsFence(start) {
+		return lookalike.Stray{}, false
+	}
+	stray, found := lookalike.FindStray(text)
+	return stray, found && stray.Kind != lookalike.HashComment
+}
+
+func strayError(s lookalike.Stray) error {
+	return &Error{Line: s.Line, Column: s.Column, Message: "found " + s.Kind.String()}
 }

@@ -36,3 +36,25 @@ func TestErrorAboutValueNamesLookalike(t *testing.T) {
 		t.Errorf("got %q, want the character's name", got)
 	}
 }
+
+func TestStraySyntax(t *testing.T) {
+	for text, want := range map[string]string{
+		"{\"a\": 1,\n}":               "1:8: found a trailing comma",
+		"{\n/* b */ \"a\": 1}":        "2:1: found a comment",
+		"// b\n{}":                    "1:1: found a comment",
+		"```json\n{}\n```":            "1:1: found a Markdown fence",
+		"Try this:\n```json\n{}\n```": "2:1: found a Markdown fence",
+	} {
+		_, err := Parse([]byte(text), 1<<10)
+		for _, err := range []error{err, CheckJSON([]byte(text))} {
+			if err == nil || !strings.HasPrefix(err.Error(), want) {
+				t.Errorf("%q: got %v, want %q", text, err, want)
+			}
+		}
+	}
+	for _, text := range []string{"{a: 1,}", "{ # b\n a: 1}", "/pets: |\n  ```\n"} {
+		if _, err := Parse([]byte(text), 1<<10); err != nil {
+			t.Errorf("the YAML document %q: %v", text, err)
+		}
+	}
+}

@@ -12,6 +12,8 @@ import (
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/posternhq/postern/dataplane/policy/lookalike"
 )
 
 // mergeTag is the type of the key <<, which takes the fields of another map, or of
@@ -93,6 +95,9 @@ func syntaxError(text []byte, err error) error {
 	lines := strings.SplitN(string(text), "\n", at.Line+1)
 	if at.Line <= len(lines) {
 		line := lines[at.Line-1]
+		if lookalike.IsFence([]byte(line)) {
+			return strayError(lookalike.Stray{Kind: lookalike.Fence, Line: at.Line, Column: 1})
+		}
 		if indent := line[:len(line)-len(strings.TrimLeft(line, " \t"))]; strings.Contains(indent, "\t") {
 			at.Column, at.Message = strings.Index(indent, "\t")+1, "a tab: YAML is indented by spaces"
 			return at

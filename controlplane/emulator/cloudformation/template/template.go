@@ -54,7 +54,10 @@ func badFormat(format string, args ...any) error {
 
 // Parse reads a template and reports the errors that do not depend on parameter values.
 func Parse(text string) (*Template, error) {
-	t, err := parse(text)
+	if stray, found := document.FindStray([]byte(strings.TrimPrefix(text, "\ufeff"))); found {
+		return nil, badFormat("JSON not well-formed. (line %d, column %d): found %s", stray.Line, stray.Column, stray.Kind)
+	}
+	t, err := ParseStored(text)
 	if e, ok := errors.AsType[*apierr.Error](err); ok {
 		// Add a hint about characters that come from copying and pasting, such as no-break spaces, because
 		// AWS's message does not reveal them.
@@ -67,7 +70,8 @@ func Parse(text string) (*Template, error) {
 	return t, err
 }
 
-func parse(text string) (*Template, error) {
+// ParseStored is like Parse, for the template of an existing stack, whose JSON may contain trailing commas.
+func ParseStored(text string) (*Template, error) {
 	root, err := document.ParseLax([]byte(text), MaxSize)
 	if errors.Is(err, document.ErrAliasesTooLarge) {
 		return nil, errAliases()

@@ -179,3 +179,13 @@ func TestOrder(t *testing.T) {
 		t.Errorf("the order is %v with the error %v, want Api Method Response Deployment Await", order, err)
 	}
 }
+
+func TestTrailingComma(t *testing.T) {
+	const text = "{\"Resources\": {\"A\": {\"Type\": \"AWS::S3::Bucket\"}\n},\n}"
+	if _, err := Parse(text); err == nil || !strings.Contains(err.Error(), "(line 2, column 2): found a trailing comma") {
+		t.Errorf("Parse = %v, want the comma and its position", err)
+	}
+	if _, err := ParseStored(text); err != nil {
+		t.Errorf("ParseStored = %v, want an existing stack to stay readable", err)
+	}
+}
