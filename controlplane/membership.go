@@ -349,6 +349,9 @@ func (s *Server) joinCluster(ctx context.Context) error {
 				s.joinErr.Store(nil)
 				return nil
 			}
+			if errors.Is(err, cluster.ErrRemoved) {
+				return err
+			}
 			err = fmt.Errorf("join by %s: %s", address, status.Convert(err).Message())
 			if channel.Permanent(err) {
 				return err

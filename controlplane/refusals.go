@@ -40,17 +40,21 @@ func (s *Server) recordFailedHandshake(from net.Addr, err error) {
 // recordRefusedNodes is an interceptor that shows in the status which nodes could not introduce themselves or join.
 func (s *Server) recordRefusedNodes(ctx context.Context, req any, _ *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
 	response, err := next(ctx, req)
-	var name string
+	var name, reason string
 	switch req := req.(type) {
 	case *clusterv1.IntroduceRequest:
 		name = cluster.NameOf(req.GetId())
+		introduction, _ := response.(*clusterv1.IntroduceResponse)
+		reason = introduction.GetRefusal()
+		// A new node does not ask to join if the response shows that its name is taken.
+		if taken := cluster.CheckName(req.GetId(), introduction.GetMembers()); taken != nil && req.GetNode().GetEmpty() {
+			reason = taken.Error()
+		}
 	case *clusterv1.JoinRequest:
 		name = cluster.NameOf(req.GetId())
 	default:
 		return response, err
 	}
-	introduction, _ := response.(*clusterv1.IntroduceResponse)
-	reason := introduction.GetRefusal()
 	if status.Code(err) == codes.FailedPrecondition {
 		reason = status.Convert(err).Message()
 	}

@@ -135,7 +135,7 @@ func (n *Node) checkPeerForLostData(ctx context.Context, peer Server) error {
 	case err != nil, NameOf(response.GetId()) != peer.ID:
 		// A majority of the initial voters can start without the others.
 		return nil
-	case isNameTaken(n.cfg.ID, members):
+	case CheckName(n.cfg.ID, members) != nil:
 		return fmt.Errorf("%w: node %s: %w", ErrForgotten, peer.ID, nameTakenError(n.cfg.ID))
 	case len(members) > 0 && !slices.Contains(members, n.cfg.ID):
 		return fmt.Errorf("node %s has no data, and is %w that node %s is in: start it with --join %s",

@@ -285,7 +285,7 @@ func (c *gatedConn) readRequest(b []byte) (int, error) {
 
 // hideRefusal replaces a refusal with io.EOF. Raft would log any other error for each connection.
 func hideRefusal(err error) error {
-	if errors.Is(err, ErrOtherCluster) || errors.Is(err, errReconnect) {
+	if errors.Is(err, ErrOtherCluster) || errors.Is(err, errReconnect) || errors.Is(err, errWrongTarget) {
 		return io.EOF
 	}
 	return err

@@ -27,6 +27,9 @@ const (
 // errReconnect is returned for a connection that was opened before the cluster had its ID. Nothing was sent on it.
 var errReconnect = errors.New("the connection predates the cluster's ID")
 
+// errWrongTarget is wrapped when a connection reaches another node than the dialing node expects.
+var errWrongTarget = errors.New("the connection is misdirected")
+
 // session is the result of a handshake.
 type session struct {
 	// peer is nil if the peer runs an older release.
@@ -136,7 +139,7 @@ func (a *admission) answerGreeting(c io.ReadWriter) (*session, error) {
 // node's vote or acknowledgment for another member, such as an earlier node of the same name and address.
 func (a *admission) checkTarget(target string) error {
 	if target != a.node.raftID() {
-		return fmt.Errorf("connection for node %q reached node %q", target, a.node.raftID())
+		return fmt.Errorf("%w: it is for node %q, and has reached node %q", errWrongTarget, target, a.node.raftID())
 	}
 	return nil
 }

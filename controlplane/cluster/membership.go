@@ -128,21 +128,23 @@ func (n *Node) checkNewPeer(ctx context.Context, name, address string) (*cluster
 		return nil, fmt.Errorf("%w: node %s doesn't answer at %s: %w", ErrUnreachable, name, address, err)
 	case NameOf(id) != name:
 		return nil, fmt.Errorf("%w: the node at %s is %s, not %s", ErrRefused, address, NameOf(id), name)
-	case isNameTaken(id, n.members().ids()), n.hasOtherInstance(id, found.GetInstance()):
+	case CheckName(id, n.members().ids()) != nil, n.hasOtherInstance(id, found.GetInstance()):
 		return nil, fmt.Errorf("%w: %w", ErrRefused, nameTakenError(name))
 	}
 	return found, nil
 }
 
-// RequestJoin asks the node at an address to have this node added as a voter. Call WaitStarted first.
+// RequestJoin asks the node at an address to have this node added as a voter. Call WaitStarted first. The error wraps
+// ErrRemoved if another node has replaced this one.
 func (n *Node) RequestJoin(ctx context.Context, address string) error {
 	found, err := n.sendIntroduce(ctx, address)
 	if err != nil {
 		return err
 	}
 	// A leader of a release before 1.2.0 compares only raft IDs, and would add a second member of this name.
-	if isNameTaken(n.RaftID(), found.GetMembers()) {
-		return nameTakenError(n.cfg.ID)
+	if err := CheckName(n.RaftID(), found.GetMembers()); err != nil {
+		// If this node has data, the member is its successor.
+		return cmp.Or(n.CheckNotRemoved(ctx), err)
 	}
 	conn, err := n.cfg.PeerConn(address)
 	if err != nil {

@@ -50,15 +50,17 @@ func namesOf(ids []string) []string {
 	return names
 }
 
-// isNameTaken reports whether a node is missing from a list of raft IDs that has another node of its name.
-func isNameTaken(id string, members []string) bool {
-	return !slices.Contains(members, id) && slices.Contains(namesOf(members), NameOf(id))
+// CheckName returns an error if a node is missing from a list of raft IDs that has another node of its name.
+func CheckName(id string, members []string) error {
+	if !slices.Contains(members, id) && slices.Contains(namesOf(members), NameOf(id)) {
+		return nameTakenError(NameOf(id))
+	}
+	return nil
 }
 
-// nameTakenError is the error for a node whose name belongs to a member with another data directory.
 func nameTakenError(name string) error {
-	return fmt.Errorf("node %s is a member with another data directory: remove it from the cluster first, "+
-		"with `postern admin peers remove %s`", name, name)
+	return fmt.Errorf("node %s is a member with another data directory. If that member is lost, "+
+		"remove it from the cluster first, with `postern admin peers remove %s`", name, name)
 }
 
 // RaftID returns the node's raft ID. For a node without data, the result is final once WaitStarted has returned.

@@ -171,7 +171,7 @@ func TestNameOfJoinedMemberIsTaken(t *testing.T) {
 	l.runsInto("n3", cluster.ErrNoMember)
 }
 
-// The directory of a replaced node returns at another address, and learns that it was removed.
+// The directory of a replaced node asks to join from another address, and learns that it was removed.
 func TestPredecessorLearnsOfItsRemoval(t *testing.T) {
 	l := newLab(t, nil)
 	l.start("n1", "n2", "n3")
@@ -184,7 +184,7 @@ func TestPredecessorLearnsOfItsRemoval(t *testing.T) {
 	l.tune = func(c *cluster.Config) { c.ID = "n3" }
 	old := l.addStarted("old")
 	poll.Until(t, "the old n3 knows that it was removed", func() bool {
-		return errors.Is(old.CheckNotRemoved(ctx(t)), cluster.ErrRemoved)
+		return errors.Is(old.RequestJoin(ctx(t), l.raft["n1"]), cluster.ErrRemoved)
 	})
 	if addresses := l.nodes["n1"].MemberAddresses(); slices.Contains(addresses, l.raft["old"]) {
 		t.Errorf("the members are at %v, which includes the old n3", addresses)

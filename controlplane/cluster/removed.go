@@ -73,8 +73,8 @@ func (n *Node) CheckNotRemoved(ctx context.Context) error {
 	for _, s := range r.GetConfiguration().Configuration().Servers {
 		addresses[n.addressOf(s)] = true
 	}
-	for _, s := range n.cfg.Bootstrap {
-		addresses[s.Address] = true
+	for _, address := range n.configuredAddresses() {
+		addresses[address] = true
 	}
 	delete(addresses, n.cfg.Address)
 	for address := range addresses {

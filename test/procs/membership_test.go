@@ -47,13 +47,23 @@ func TestForgetfulNode(t *testing.T) {
 	}
 	w.more(t, 50) // the others are not affected
 
-	remove(t, c, victim.ID)
 	anew, err := c.Joining(victim.ID)
 	if err != nil {
 		t.Fatal(err)
 	}
 	// The node's old directory is gone, so it starts without data.
-	if err := clusters.StartAll(within(t, patience), anew); err != nil {
+	if err := anew.Start(); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the status to say why the node cannot join yet", func() error {
+		status, err := c.Nodes[0].ClusterStatus(t.Context())
+		if refused := fmt.Sprint(status.GetRefused()); !strings.Contains(refused, "peers remove "+victim.ID) {
+			return errors.Join(err, fmt.Errorf("the refused processes are %s", refused))
+		}
+		return nil
+	})
+	remove(t, c, victim.ID)
+	if err := anew.AwaitReady(within(t, patience)); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "three members that can be reached", func() error {

@@ -106,7 +106,7 @@ func (p *process) join(ctx context.Context, addresses []string) {
 		attempt, cancel := context.WithTimeout(ctx, 5*time.Second)
 		err := p.RequestJoin(attempt, addresses[i%len(addresses)])
 		cancel()
-		if err == nil {
+		if err == nil || errors.Is(err, cluster.ErrRemoved) {
 			break
 		}
 		if !sleep(ctx, 500*time.Millisecond) {
