@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/posternhq/postern/internal/display/wording"
 )
 
 // isTooWide reports whether a directory is the root, or contains the home directory.
@@ -59,6 +61,9 @@ func (s *Sandbox) copyProject(ctx context.Context, c *copier) error {
 	}
 	if err := c.write(ctx); err != nil {
 		return err
+	}
+	if edited := int(c.edited.Load()); edited > 0 {
+		fmt.Fprintf(c.log, "AWS keys were replaced in %s of the copy.\n", wording.Counted(edited, "file"))
 	}
 	return s.hookPackages(c.entries)
 }
@@ -159,7 +164,10 @@ func (c *copier) copyContent(out, in *os.File, e entry) error {
 	if err != nil {
 		return err
 	}
-	content = []byte(c.secrets.replaceInFile(string(content)))
+	if replaced := c.secrets.replaceInFile(string(content)); replaced != string(content) {
+		c.edited.Add(1)
+		content = []byte(c.profiles.insertKeys(replaced))
+	}
 	if name := filepath.Base(e.from); name == "cdk.json" || name == "cdk.context.json" {
 		return writeWithoutLookups(out, content)
 	}

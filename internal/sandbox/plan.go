@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/posternhq/postern/internal/display/wording"
@@ -20,6 +21,8 @@ type copier struct {
 	*layout
 	log     io.Writer
 	secrets secrets
+	// profiles contains the accounts for the keys that are replaced. It may be nil.
+	profiles profiles
 	// skip selects the names to leave out. It may be nil.
 	skip func(name string) bool
 	// isVerbatim keeps contents and the targets of links. Terraform's providers have checksums, and link to a cache.
@@ -32,6 +35,8 @@ type copier struct {
 	linked    []string
 	checkouts []checkout
 	progress  progress
+	// edited counts the files in which keys were replaced.
+	edited atomic.Int64
 }
 
 // entry is a directory, a file or a link to create.

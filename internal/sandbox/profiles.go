@@ -46,10 +46,7 @@ func (l *layout) credentialsFile() string { return l.path("home", ".aws", "crede
 // readProfiles reads the profiles that an environment leads to. The result contains the default profile and the selected
 // one, and every profile has a region.
 func readProfiles(env environment) profiles {
-	found := sections{}
-	for _, text := range readAWSFiles(env) {
-		found.parse(text)
-	}
+	found := readSections(env)
 	if found["default"] == nil {
 		found["default"] = found[env.profile()]
 	}
@@ -81,6 +78,14 @@ func readAWSFiles(env environment) (texts []string) {
 // sections maps the names of profiles to their settings.
 type sections map[string]map[string]string
 
+func readSections(env environment) sections {
+	found := sections{}
+	for _, text := range readAWSFiles(env) {
+		found.parse(text)
+	}
+	return found
+}
+
 var settingLine = pattern.Lazy(`^(\w+)\s*[=:]\s*(.*?)(\s+[#;].*)?$`)
 
 func (s sections) parse(text string) {
@@ -90,21 +95,46 @@ func (s sections) parse(text string) {
 		if setting := settingLine().FindStringSubmatch(line); setting != nil && current != nil {
 			current[strings.ToLower(setting[1])] = setting[2]
 		}
-		header, found := strings.CutPrefix(line, "[")
-		if !found {
+		name, isHeader := parseHeader(line)
+		if !isHeader {
 			continue
 		}
-		header, _, _ = strings.Cut(strings.TrimSpace(header), "]")
-		if strings.HasPrefix(header, "sso-session ") || strings.HasPrefix(header, "services ") {
+		if name == "" {
 			current = nil
 			continue
 		}
-		name := strings.Trim(strings.TrimPrefix(header, "profile "), ` "'`)
 		if s[name] == nil {
 			s[name] = map[string]string{}
 		}
 		current = s[name]
 	}
+}
+
+// parseHeader returns the profile whose section a line begins. The name is empty for another kind of section.
+func parseHeader(line string) (name string, isHeader bool) {
+	header, isHeader := strings.CutPrefix(strings.TrimSpace(line), "[")
+	header, _, _ = strings.Cut(strings.TrimSpace(header), "]")
+	if !isHeader || strings.HasPrefix(header, "sso-session ") || strings.HasPrefix(header, "services ") {
+		return "", isHeader
+	}
+	return strings.Trim(strings.TrimPrefix(header, "profile "), ` "'`), true
+}
+
+// insertKeys gives each profile in a project's own file of credentials the key of its account, in place of placeholderKey.
+func (p profiles) insertKeys(text string) string {
+	var edited strings.Builder
+	var current profile
+	for line := range strings.Lines(text) {
+		if name, isHeader := parseHeader(line); isHeader {
+			current = p[name]
+		}
+		setting := settingLine().FindStringSubmatch(strings.TrimSpace(line))
+		if setting != nil && strings.EqualFold(setting[1], "aws_access_key_id") && setting[2] == placeholderKey {
+			line = strings.Replace(line, placeholderKey, current.key(), 1)
+		}
+		edited.WriteString(line)
+	}
+	return edited.String()
 }
 
 // accountSettings lists the settings that can contain a profile's account, the most reliable first. Granted and
@@ -138,10 +168,7 @@ func (l *layout) addProfiles(ctx context.Context, all profiles) error {
 		return err
 	}
 	defer unlock()
-	existing := sections{}
-	for _, text := range readAWSFiles(l.ownFiles()) {
-		existing.parse(text)
-	}
+	existing := readSections(l.ownFiles())
 	var config, credentials strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		header := "profile " + name
@@ -191,6 +218,13 @@ func (l *layout) useProfile(ctx context.Context, name string) error {
 		}
 	}
 	return l.addProfiles(ctx, all)
+}
+
+// reportUnknownProfile warns if the selected profile does not exist. That is no error, because a CI job often has no profiles.
+func (s *Sandbox) reportUnknownProfile(user environment, all profiles) {
+	if name := user.profile(); name != "default" && readSections(user)[name] == nil {
+		fmt.Fprintf(s.config.Log, "Warning: you have no profile %q, so it stands for the default account in %s.\n", name, all[name].region)
+	}
 }
 
 // reportSharedAccount warns if several profiles stood for one account, which hides missing permissions between accounts.

@@ -44,3 +44,12 @@ func TestProviderNamesItsOwnProfiles(t *testing.T) {
 		t.Errorf("got the region %q (%v)", got, err)
 	}
 }
+
+func TestReplacedKeysKeepTheirAccounts(t *testing.T) {
+	const other = "aws_secret_access_key = test\r\n[other]\r\naws_access_key_id = test\r\n"
+	known := profiles{"prod": {account: "333333333333"}}
+	got := known.insertKeys("[prod]\r\naws_access_key_id = test\r\n" + other)
+	if want := "[prod]\r\naws_access_key_id = 333333333333\r\n" + other; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -120,13 +120,16 @@ func (s *Sandbox) fill(ctx context.Context, user environment) (err error) {
 	for _, word := range s.config.Command {
 		s.command = append(s.command, secrets.replace(inCommand.Replace(s.redirect(word))))
 	}
-	if err := s.copyProject(ctx, s.newCopier(s.config.Log, secrets)); err != nil {
+	profiles := readProfiles(user)
+	s.reportUnknownProfile(user, profiles)
+	project := s.newCopier(s.config.Log, secrets)
+	project.profiles = profiles
+	if err := s.copyProject(ctx, project); err != nil {
 		return fmt.Errorf("copy the project %s: %w", s.Project, err)
 	}
 	if err := s.createHome(ctx, user, s.newCopier(s.config.Log, secrets)); err != nil {
 		return fmt.Errorf("copy the settings of build tools: %w", err)
 	}
-	profiles := readProfiles(user)
 	if err := s.addProfiles(ctx, profiles); err != nil {
 		return err
 	}
