@@ -254,7 +254,7 @@ func (r *Report) Result() evidence.Result {
 	if len(r.Stages) > 0 {
 		deployed.Observe("")
 	} else {
-		deployed.Miss("There is no deployed API to judge. Deploy the project first, or let the check do it: postern check -- COMMAND.")
+		deployed.Miss("There is no deployed API to judge. Deploy the project first, or name a command that deploys it: postern check -- COMMAND.")
 	}
 	faultless := result.Require("The project has no fault")
 	if faults := len(r.Open(Fault)); faults == 1 {

@@ -92,5 +92,5 @@ func (c *placesConfirmCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err != nil {
 		return err
 	}
-	return g.Done("confirmed that no process follows an earlier cluster")
+	return g.Done("confirmed that no process follows an earlier cluster; if such a process contacts a node, you must confirm again")
 }
