@@ -32,8 +32,10 @@ type Config struct {
 	Subnets []string
 	// Network, if set, is called for each new process, and returns the network of the process's subnet, which may be "".
 	Network func(subnet string) Network
-	// MemorySize is the size shown in reports, in MB; 0 means 128. Memory use is not actually limited.
+	// MemorySize is the size shown in reports, in MB; 0 means 128.
 	MemorySize int32
+	// LimitsMemory, if set, reports whether an event fails if its process has exceeded MemorySize.
+	LimitsMemory func() bool
 	// Timeout of one event; 0 means DefaultTimeout.
 	Timeout time.Duration
 	// Concurrency limits the number of processes, and so of concurrent events; further events wait. Zero

@@ -15,3 +15,6 @@ func memoryUsage(pid int) int64 {
 	kB, _ := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
 	return kB << 10
 }
+
+// allocatedMemory returns 0, because the figures of this system say too little about a process on Lambda.
+func allocatedMemory(int) int64 { return 0 }

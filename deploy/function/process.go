@@ -239,6 +239,12 @@ func (p *process) takeCurrentEvent(id string) *event {
 	return e
 }
 
+// exceedsMemory reports whether Lambda would have ended the process for its use of memory.
+func (p *process) exceedsMemory() bool {
+	cfg := &p.h.cfg
+	return cfg.LimitsMemory != nil && cfg.LimitsMemory() && allocatedMemory(p.cmd.Process.Pid) > int64(cfg.MemorySize)*megabyte
+}
+
 func (p *process) finishEvent(e *event, r Result) {
 	e.timer.Stop()
 	report := Report{

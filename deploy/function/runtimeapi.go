@@ -73,6 +73,11 @@ func (p *process) serveResult(w http.ResponseWriter, r *http.Request, isError bo
 	switch failure := trailingError(r.Trailer); {
 	case e == nil:
 		writeRuntimeError(w, http.StatusBadRequest, "InvalidRequestID", "no such event is under way")
+	case p.exceedsMemory():
+		p.h.retire(p)
+		text := "RequestId: " + e.id + " Error: Runtime exited with error: signal: killed"
+		p.finishEvent(e, Result{Payload: errorPayload("Runtime.OutOfMemory", text), Failed: true, lost: true})
+		p.kill()
 	case tooLarge:
 		text := fmt.Sprintf("Response payload size exceeded maximum allowed payload size (%d bytes).", limit)
 		writeRuntimeError(w, http.StatusRequestEntityTooLarge, "RequestEntityTooLarge", text)

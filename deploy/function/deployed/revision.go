@@ -110,6 +110,7 @@ func (r *Runner) loadRevision(ctx context.Context, called, wanted string) error 
 	cfg.Subnets = deployed.GetVpcConfig().GetSubnetIds()
 	cfg.Network = func(subnet string) function.Network { return one.network.places[subnet] }
 	cfg.BaseEnv = func() []string { return append(one.network.trustEnvironment(), one.session.credentialVariables()...) }
+	cfg.LimitsMemory = func() bool { return one.execution.Load().GetStrict() }
 	cfg.Done = func(report function.Report) {
 		if size := deployed.GetMemorySize(); size > 0 && report.Memory > int64(size)<<20 {
 			one.warnOnce(fmt.Sprintf("the function uses more than its MemorySize of %d MB. AWS would stop it.", size))
