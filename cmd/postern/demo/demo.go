@@ -74,6 +74,7 @@ func (c *Command) Run(ctx context.Context, g *cli.Globals) error {
 	if err != nil {
 		return err
 	}
+	s.dnsSpeed = c.DNSSpeed
 	s.stopLeader = cluster.StopLeader
 	s.say("3 control-plane nodes, 2 edges and a DNS server are ready after %d ms. They listen on loopback only.", time.Since(started).Milliseconds())
 	play := s.play

@@ -51,6 +51,8 @@ type story struct {
 	backend *http.Server
 	backURL string
 	checks  []check
+	// dnsSpeed is how many times as fast as real time the DNS clock runs.
+	dnsSpeed float64
 	// stopLeader stops the node that leads, which appoints no successor.
 	stopLeader func(context.Context) error
 

@@ -10,6 +10,7 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/internal/display/progress"
 )
 
 // watchPatience is how long the demo waits for a DNS name to propagate. At the demo's clock speed, it
@@ -22,7 +23,8 @@ const watchPatience = 3 * time.Minute
 func (s *story) watch(what, subject, name string, present bool) error {
 	ctx, cancel := context.WithTimeout(s.ctx, watchPatience)
 	defer cancel()
-	started := time.Now()
+	// A change that is complete at the first look may have been complete for a while.
+	when := "within "
 	live := cli.IsTerminal(s.g.Stdout) && s.g.Output == "text"
 	lines := 0
 	tick := time.NewTicker(150 * time.Millisecond)
@@ -54,15 +56,26 @@ func (s *story) watch(what, subject, name string, present bool) error {
 				// The result replaces the bars.
 				cli.Fprintf(s.g.Stdout, "\033[%dA\033[J", lines)
 			}
-			s.checkShowing(what+" "+verb, "INSYNC", change.GetStatus(), fmt.Sprintf("after %.1f s", time.Since(started).Seconds()))
+			took := time.Since(time.Unix(0, change.GetSubmittedAtUnixNano()))
+			s.checkShowing(what+" "+verb, "INSYNC", change.GetStatus(), when+s.onBothClocks(took))
 			return nil
 		}
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("%s (%s) did not settle: change %s is %s", what, name, change.GetId(), change.GetStatus())
 		case <-tick.C:
+			when = "after "
 		}
 	}
+}
+
+// onDNSClock formats a real duration as the time that passes on the DNS clock.
+func (s *story) onDNSClock(d time.Duration) string {
+	return progress.For(time.Duration(float64(d)*s.dnsSpeed)) + " on the DNS clock"
+}
+
+func (s *story) onBothClocks(d time.Duration) string {
+	return s.onDNSClock(d) + " (" + progress.For(d) + " in real time)"
 }
 
 // newestChange returns the newest change that concerns the name.
@@ -108,7 +121,7 @@ func (s *story) drawBars(change *adminv1.DnsChangeStatus, resolved bool) int {
 			if total > 0 {
 				filled = int(int64(width) * int64(time.Since(submitted)) / int64(total))
 			}
-			draw(i.GetPlace(), max(0, filled), fmt.Sprintf("in %.1f s", max(0, time.Until(due).Seconds())))
+			draw(i.GetPlace(), max(0, filled), "in "+s.onDNSClock(time.Until(due)))
 		}
 	}
 	if resolved {

@@ -129,12 +129,12 @@ func TestWatchTellsWhatMovesOn(t *testing.T) {
 	for _, states := range [][]dnsv1.ProgressState{{done, waiting}, {done, waiting}, {done, stale}, {overtaken, stale}, {done, done}} {
 		tell(g, steps(states...), told)
 	}
-	want := `2026-03-01T12:00:00Z  C0  dns1  not there yet
-2026-03-01T12:00:00Z  C1  dns1-resolver  may still get the older answer, DNS clock frozen
-2026-03-01T12:00:00Z  C1  dns1-resolver  a cache holds an older answer, DNS clock frozen
-2026-03-01T12:00:00Z  C1  dns1-ns1  overtaken: an older change took effect after it, DNS clock frozen
-2026-03-01T12:00:00Z  C1  dns1-ns1  visible
-2026-03-01T12:00:00Z  C1  dns1-resolver  no older answers
+	want := `2026-03-01T12:00:00Z (DNS clock)  C0  dns1  not there yet
+2026-03-01T12:00:00Z (DNS clock)  C1  dns1-resolver  may still get the older answer, DNS clock frozen
+2026-03-01T12:00:00Z (DNS clock)  C1  dns1-resolver  a cache holds an older answer, DNS clock frozen
+2026-03-01T12:00:00Z (DNS clock)  C1  dns1-ns1  overtaken: an older change took effect after it, DNS clock frozen
+2026-03-01T12:00:00Z (DNS clock)  C1  dns1-ns1  visible
+2026-03-01T12:00:00Z (DNS clock)  C1  dns1-resolver  no older answers
 `
 	if out.String() != want {
 		t.Errorf("got\n%s", out.String())

@@ -1,8 +1,8 @@
 package dns
 
 import (
+	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,6 +11,7 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/internal/display/progress"
 )
 
 type traceCmd struct {
@@ -79,7 +80,13 @@ func (c *traceCmd) Run(ctx context.Context, g *cli.Globals) error {
 		answer.Changes = append(older.GetChanges(), answer.GetChanges()...)
 		before = older.GetNextBefore()
 	}
-	return printChanges(g, answer.GetChanges(), answer.GetRejections())
+	return printChanges(g, answer.GetChanges(), answer.GetRejections(), clockSpeed(ctx, client))
+}
+
+// clockSpeed returns the speed of the DNS clock. It returns 0 if the clock is frozen, or if the caller may not read it.
+func clockSpeed(ctx context.Context, client adminv1.AdminClient) float64 {
+	response, _ := client.GetSettings(ctx, &adminv1.GetSettingsRequest{})
+	return response.GetSettings().GetDnsSpeed()
 }
 
 // rejectedAt returns the reason why the name server with the name place, such as ns1, rejected a DNS
@@ -94,7 +101,7 @@ func rejectedAt(list []*adminv1.Rejection, change, place string) string {
 	return ""
 }
 
-func printChanges(g *cli.Globals, changes []*adminv1.DnsChangeStatus, rejections []*adminv1.Rejection) error {
+func printChanges(g *cli.Globals, changes []*adminv1.DnsChangeStatus, rejections []*adminv1.Rejection, speed float64) error {
 	if g.Output == "json" {
 		out := []changeJSON{}
 		for _, change := range changes {
@@ -136,6 +143,8 @@ func printChanges(g *cli.Globals, changes []*adminv1.DnsChangeStatus, rejections
 		cli.PrintRejections(g.Stdout, rejections)
 		return nil
 	}
+	speed = cmp.Or(speed, 1)
+	var longest time.Duration
 	rows := [][]string{{"CHANGE", "VERSION", "STATUS", "NS1", "NS2", "NS3", "NS4", "NAMES"}}
 	for _, change := range changes {
 		row := []string{change.GetId(), strconv.FormatUint(change.GetIndex(), 10), change.GetStatus()}
@@ -152,7 +161,9 @@ func printChanges(g *cli.Globals, changes []*adminv1.DnsChangeStatus, rejections
 			case i.GetWallUnixNano() == 0:
 				row = append(row, "frozen")
 			default:
-				row = append(row, fmt.Sprintf("in %.1fs", time.Until(time.Unix(0, i.GetWallUnixNano())).Seconds()))
+				left := time.Until(time.Unix(0, i.GetWallUnixNano()))
+				longest = max(longest, left)
+				row = append(row, "in "+progress.For(time.Duration(float64(left)*speed)))
 			}
 		}
 		for i, name := range change.GetNames() {
@@ -167,6 +178,14 @@ func printChanges(g *cli.Globals, changes []*adminv1.DnsChangeStatus, rejections
 		}
 	}
 	cli.Table(g.Stdout, rows)
+	switch {
+	case longest == 0:
+	case speed == 1:
+		cli.Fprintln(g.Stdout, "Times are in real time.")
+	default:
+		cli.Fprintf(g.Stdout, "Times are on the DNS clock, which runs at %g times real time. The longest takes %s in real time.\n",
+			speed, progress.For(longest))
+	}
 	cli.PrintRejections(g.Stdout, rejections)
 	return nil
 }

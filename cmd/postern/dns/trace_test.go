@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+	"time"
 
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 
@@ -22,7 +23,7 @@ func TestRejectionsArePrinted(t *testing.T) {
 	}
 	var out bytes.Buffer
 	g := &cli.Globals{Stdout: &out}
-	if err := printChanges(g, []*adminv1.DnsChangeStatus{change}, rejections); err != nil {
+	if err := printChanges(g, []*adminv1.DnsChangeStatus{change}, rejections, 1); err != nil {
 		t.Fatal(err)
 	}
 	var rows []string
@@ -36,10 +37,24 @@ func TestRejectionsArePrinted(t *testing.T) {
 	}
 	out.Reset()
 	g.Output = "json"
-	if err := printChanges(g, []*adminv1.DnsChangeStatus{change}, rejections); err != nil {
+	if err := printChanges(g, []*adminv1.DnsChangeStatus{change}, rejections, 1); err != nil {
 		t.Fatal(err)
 	}
 	if strings.Count(out.String(), `"visible":false`)+strings.Count(out.String(), `"visible": false`) != 1 || !strings.Contains(out.String(), "vpc/vpc-2") {
 		t.Errorf("printed changes = %s, want one invisible change and the resource vpc/vpc-2", out.String())
+	}
+}
+
+func TestPendingChangeIsShownOnTheDNSClock(t *testing.T) {
+	instant := &adminv1.AuthorityInstant{WallUnixNano: time.Now().Add(59 * time.Minute).UnixNano()}
+	change := &adminv1.DnsChangeStatus{Names: []string{"a."}, Instants: []*adminv1.AuthorityInstant{instant, instant, instant, instant}}
+	var out bytes.Buffer
+	if err := printChanges(&cli.Globals{Stdout: &out}, []*adminv1.DnsChangeStatus{change}, nil, 3); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"in 2h", "on the DNS clock, which runs at 3 times real time"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("%q is missing from\n%s", want, out.String())
+		}
 	}
 }

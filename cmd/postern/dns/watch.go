@@ -56,7 +56,7 @@ func (c *traceCmd) watch(ctx context.Context, g *cli.Globals, client adminv1.Adm
 				for _, r := range answer.GetRejections() {
 					cli.JSON(g.Stdout, cli.Rejections([]*adminv1.Rejection{r})[0])
 				}
-			} else if err := printChanges(g, answer.GetChanges(), answer.GetRejections()); err != nil {
+			} else if err := printChanges(g, answer.GetChanges(), answer.GetRejections(), clockSpeed(ctx, client)); err != nil {
 				return err
 			}
 			if slices.ContainsFunc(all, func(s progress.Step) bool { return s.State == progress.Rejected }) {
@@ -95,8 +95,20 @@ func tell(g *cli.Globals, all []progress.Step, shown map[string]string) {
 			cli.JSON(g.Stdout, j)
 			continue
 		}
-		cli.Fprintf(g.Stdout, "%s  %s  %s  %s\n", s.Now.UTC().Format(time.RFC3339), s.Change.GetId(), s.Place, s.Words())
+		cli.Fprintf(g.Stdout, "%s (DNS clock)  %s  %s  %s\n", s.Now.UTC().Format(time.RFC3339), s.Change.GetId(), s.Place, describeStep(s))
 	}
+}
+
+// describeStep describes a step, with its remaining time on the DNS clock.
+func describeStep(s progress.Step) string {
+	if s.Over() || s.Until.IsZero() || s.UntilWall.IsZero() {
+		return s.Words()
+	}
+	left := progress.For(s.Until.Sub(s.Now))
+	realLeft := progress.For(time.Until(s.UntilWall))
+	// Without an end, Words describes only the state.
+	s.Until = time.Time{}
+	return fmt.Sprintf("%s, for %s on the DNS clock (%s in real time)", s.Words(), left, realLeft)
 }
 
 // barRows returns a row with a progress bar for each step, and a row for each
@@ -117,7 +129,7 @@ func barRows(all []progress.Step, unreached map[string]string) []string {
 			change = id
 			rows = append(rows, fmt.Sprintf("%s, version %d: %s", id, s.Change.GetIndex(), strings.Join(s.Change.GetNames(), ", ")))
 		}
-		rows = append(rows, fmt.Sprintf("  %-*s  %s  %s", width, s.Place, bar(s, 24), s.Words()))
+		rows = append(rows, fmt.Sprintf("  %-*s  %s  %s", width, s.Place, bar(s, 24), describeStep(s)))
 	}
 	for _, id := range slices.Sorted(maps.Keys(unreached)) {
 		rows = append(rows, fmt.Sprintf("  %-*s  not reached: %s", width, id, unreached[id]))
