@@ -235,6 +235,7 @@ func (c *ChangeTracker) Result() Result {
 	if len(c.commits) == 0 {
 		return r
 	}
+	r.TransientErrors = c.transientErrors()
 	connections := c.measureConnectionWindows()
 	r.Questions = append(r.Questions, c.measureRequestWindows(connections.Changed))
 	if len(c.connections) > 0 {

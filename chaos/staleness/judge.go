@@ -12,6 +12,7 @@ import (
 // Judge compares the result with what a measurement must observe. The bound is nil if the user gave none.
 func (r Result) Judge(bound *time.Duration) evidence.Result {
 	var result evidence.Result
+	r.doubtTransientErrors(&result)
 	changes := result.Require("The command changes an answer").Routine()
 	switch {
 	case r.Commits == 0:

@@ -55,6 +55,12 @@ func TestJudge(t *testing.T) {
 		"an expected Deny fails": {
 			places: places{"edge1": always(newBody)}, expected: Expectation{Status: 403}, code: 1, says: "instead of 403",
 		},
+		"errors before the new answer": {
+			places: places{"edge1": func(ms int) history.Line {
+				return switching(2000, switching(1500, open, served(500, 1, ""))(ms), wantedBody)(ms)
+			}},
+			expected: Expectation{Body: "b"}, code: 2, says: "--accept failed-requests",
+		},
 		"an expected body": {places: places{"edge1": always(wantedBody)}, expected: Expectation{Body: "b"}},
 		"another body":     {places: places{"edge1": always(newBody)}, expected: Expectation{Body: "c"}, code: 1},
 		"an error with the expected body": {

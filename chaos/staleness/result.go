@@ -31,11 +31,20 @@ func (d Duration) String() string {
 	return time.Duration(d).Round(unit).String()
 }
 
+// OrUnder formats a sampled time. Samples cannot show that a time is 0, but only that it is below their resolution.
+func (d Duration) OrUnder(resolution Duration) string {
+	if d == 0 && resolution > 0 {
+		return "under " + resolution.String()
+	}
+	return d.String()
+}
+
 // Result is the effect of one command on an API.
 type Result struct {
 	// Commits is the number of writes that were committed while the command ran.
-	Commits   int        `json:"commits"`
-	Questions []Question `json:"questions"`
+	Commits         int              `json:"commits"`
+	Questions       []Question       `json:"questions"`
+	TransientErrors []TransientError `json:"transient_errors,omitempty"`
 
 	expected Expectation
 	// lastClass is the class of the last response.

@@ -97,6 +97,11 @@ func (p *Place) Quantile(fraction float64) Duration {
 	return Duration(p.distribution().quantile(fraction))
 }
 
+// DescribeQuantile formats Quantile for people.
+func (p *Place) DescribeQuantile(fraction float64) string {
+	return p.Quantile(fraction).OrUnder(p.Interval)
+}
+
 // UpperBound returns a time that no commit exceeded, including the commits that no request followed closely. It returns
 // nil if there is no such time.
 func (p *Place) UpperBound() *Duration {

@@ -42,6 +42,8 @@ func printWindows(g *cli.Globals, r staleness.Result) {
 				row[2] = "(" + string(w.State) + ")"
 			}
 			switch w.State {
+			case staleness.Changed:
+				row[3] = w.Old.OrUnder(max(w.NewAfter, q.Resolution))
 			case staleness.Unexpected:
 				row[2] = w.After + " " + row[2]
 			case staleness.NeverResponded:

@@ -20,7 +20,11 @@ func printLeadership(w io.Writer, s leadership.Summary) {
 	omitted := max(len(terms)-maxTermRows, 0)
 	rows := [][]string{{"TERM", "LEADER", "FROM", "LASTED", "WRITES STOPPED"}}
 	for _, r := range terms[omitted:] {
-		rows = append(rows, []string{r.Term, r.Leader, r.From.String(), r.Lasted.String(), r.Stopped.String()})
+		stopped := r.Stopped.String()
+		if r.Stopped == 0 && s.Resolution > 0 {
+			stopped = "under " + s.Resolution.String()
+		}
+		rows = append(rows, []string{r.Term, r.Leader, r.From.String(), r.Lasted.String(), stopped})
 	}
 	cli.Fprintln(w)
 	cli.Table(w, rows)

@@ -20,7 +20,7 @@ func printStaleness(w io.Writer, s staleness.Summary) {
 	for _, p := range s.Places {
 		row := []string{p.Name, strconv.Itoa(p.Visible.Count()), "-", "-", "-", "-", p.Interval.String()}
 		if p.Visible.Count() > 0 {
-			copy(row[2:], []string{p.Quantile(0.5).String(), p.Quantile(0.99).String(), p.Quantile(1).String()})
+			copy(row[2:], []string{p.DescribeQuantile(0.5), p.DescribeQuantile(0.99), p.DescribeQuantile(1)})
 		}
 		if bound := p.UpperBound(); bound != nil {
 			row[5] = bound.String()
