@@ -20,6 +20,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 
 	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/machine"
 	"github.com/posternhq/postern/chaos/reserves"
 	"github.com/posternhq/postern/chaos/runner"
 	dnsclient "github.com/posternhq/postern/dnsprop/client"
@@ -80,6 +81,7 @@ type session struct {
 	// resolver looks names up without a client's cache.
 	resolver *vpcclient.Proxy
 	requests requestLog
+	machine  machine.Monitor
 	served   servedCounter
 	activity activityLog
 	calls    callRecord
@@ -136,6 +138,8 @@ func Open(ctx context.Context, cfg Config) (*Application, error) {
 func (a *Application) start(ctx context.Context) (err error) {
 	calling, stop := context.WithCancel(ctx)
 	a.session = a.session.successor(stop)
+	monitor := &a.machine
+	a.running.Go(func() { monitor.Run(calling) })
 	placer := &vpcclient.Placer{
 		Admin:     a.cfg.Admin,
 		Elsewhere: func(w vpcclient.Where) netx.Network { return vpcclient.Through(a.cfg.Connect, w) },
@@ -161,7 +165,7 @@ func (a *Application) start(ctx context.Context) (err error) {
 	if err := a.startClient(calling); err != nil {
 		return err
 	}
-	return a.awaitFirstHealth(ctx, began)
+	return a.mentionOverload(a.awaitFirstHealth(ctx, began))
 }
 
 // prepare reads the cluster's settings, and resolves the names in the client's settings.

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/posternhq/postern/chaos/machine"
 	"github.com/posternhq/postern/chaos/staleness"
 	"github.com/posternhq/postern/internal/evidence"
 	"github.com/posternhq/postern/internal/fault"
@@ -49,6 +50,7 @@ type scenario struct {
 	stall int
 	// perSecond is what the client does in each second.
 	perSecond activity
+	load      machine.Load
 }
 
 // surveyAt returns the survey at a time, which is negative before the fault.
@@ -119,6 +121,7 @@ func (c scenario) play() *Recovery {
 		m.addActivity(c.perSecond)
 		m.addSurvey(c.surveyAt(now), second(now))
 		if result := m.judge(now > 200); result != nil {
+			m.allowForOverload(result, c.load)
 			return result
 		}
 	}

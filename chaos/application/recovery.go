@@ -71,7 +71,7 @@ func (t *Trial) MeasureRecovery(ctx context.Context, bound time.Duration) (time.
 	}
 	r, err := t.app.measure(ctx, t.leases, bound)
 	if err != nil {
-		return 0, runner.Inconclusive(err)
+		return 0, runner.Inconclusive(t.app.mentionOverload(err))
 	}
 	if r.Status == evidence.Observed {
 		if r.Cause, err = t.app.findHiddenErrors(ctx); err != nil {
@@ -131,6 +131,7 @@ func (a *Application) measure(ctx context.Context, leases []*lease, bound time.D
 		m.addSurvey(s, time.Now())
 		a.failedOver = a.failedOver || s.movedAwayFrom(a.healthy) && a.cache.Positive.Min != dnsclient.Forever
 		if r := m.judge(a.timedOut(m.began)); r != nil {
+			m.allowForOverload(r, a.machine.Since(m.troubleBegan()))
 			a.qualify(r, leases, s)
 			return r, a.checkUndisturbed(ctx, l)
 		}

@@ -53,7 +53,7 @@ func (a *Application) BeginTrial(ctx context.Context, historyFile string) (*Tria
 	a.requests.forgetFinished()
 	s, err := a.awaitHealth(ctx)
 	if err != nil {
-		return nil, err
+		return nil, a.mentionOverload(err)
 	}
 	a.recordDependencies(s, a.servingCalls(s), true)
 	a.recordDoubts(s)

@@ -183,7 +183,15 @@ func (l *Lab) renewUntilEnd(ctx context.Context, id string, h *activeFault) {
 		l.recordReturn(h.key, f.On...)
 	}
 	var cleared processes.Cleared
-	h.err = l.client.Call(ending, http.MethodDelete, "/faults", processes.Unwanted{IDs: []string{id}}, &cleared)
+	unwanted := processes.Unwanted{IDs: []string{id}}
+	if cutsPower(h.injection.Fault) {
+		// A busy node that still has the fault could lose its power after the restarts below.
+		unwanted.ConfirmTimeoutMS = leaseDuration.Milliseconds()
+	}
+	h.err = l.client.Call(ending, http.MethodDelete, "/faults", unwanted, &cleared)
+	if refusal, ok := errors.AsType[*processes.ControlError](h.err); ok && refusal.Kind == processes.Usage {
+		h.err = fmt.Errorf("the fault %q ended early: either somebody cleared it, or this machine was too busy to renew it", h.injection.Fault)
+	}
 	// After an error, the supervisor may already have ended the fault because this process did not renew it in time.
 	if h.err != nil || len(cleared.Lapsed) > 0 {
 		l.recorder.AddEvent(history.Line{Kind: history.Lapsed, Key: h.key, Members: cleared.Lapsed})
@@ -192,9 +200,11 @@ func (l *Lab) renewUntilEnd(ctx context.Context, id string, h *activeFault) {
 		l.awaitRemoval(context.WithoutCancel(ctx), id)
 	}
 	var hits int64
-	if h.err == nil && cutsPower(h.injection.Fault) {
+	if cutsPower(h.injection.Fault) {
 		// A process that loses power cannot report the hit.
-		hits, h.err = l.restartAfterPowerFailure(context.WithoutCancel(ctx), h)
+		var err error
+		hits, err = l.restartAfterPowerFailure(context.WithoutCancel(ctx), h)
+		h.err = errors.Join(h.err, err)
 	}
 	for _, f := range cleared.Cleared {
 		hits += f.Hits
@@ -284,5 +294,6 @@ func (l *Lab) EndAllFaults(ctx context.Context) error {
 		_, err := l.ControlProcesses(ctx, "start", down)
 		errs = append(errs, err)
 	}
+	l.recordCrashedNodes(ctx)
 	return errors.Join(errs...)
 }

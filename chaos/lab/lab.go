@@ -55,6 +55,10 @@ type Lab struct {
 
 	// faultyBefore contains the processes that were down or had a fault when the Lab was opened.
 	faultyBefore []string
+	// crashed contains the processes that have exited by themselves, and do not run. crashCheck serializes its updates,
+	// so that an older status never replaces a newer one.
+	crashed    []string
+	crashCheck sync.Mutex
 	// voters is the last Voters line in the history.
 	voters history.Line
 

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/sched"
 )
 
 // addNode adds a node, and returns its name once it is ready.
@@ -67,7 +69,7 @@ func (l *Lab) recordVoters(members []processes.Member) {
 	for _, m := range members {
 		switch {
 		case m.Role != fault.Node:
-		case m.Unfinished != "" || slices.Contains(l.faultyBefore, m.Name):
+		case m.Unfinished != "" || slices.Contains(l.faultyBefore, m.Name) || slices.Contains(l.crashed, m.Name):
 			line.Values = append(line.Values, m.Name)
 		default:
 			line.Members = append(line.Members, m.Name)
@@ -93,4 +95,34 @@ func (l *Lab) faultyMembers(ctx context.Context) (names []string) {
 		names = slices.Concat(names, held.Fault.On, held.Fault.To)
 	}
 	return names
+}
+
+// crashCheckInterval is far shorter than the time for which writes must stop before the cluster is blamed.
+const crashCheckInterval = 3 * time.Second
+
+// WatchCrashedNodes keeps dead nodes out of the healthy voters until ctx ends, even if no fault accounts for them.
+func (l *Lab) WatchCrashedNodes(ctx context.Context) {
+	for sched.Sleep(ctx, crashCheckInterval) {
+		l.recordCrashedNodes(ctx)
+	}
+}
+
+func (l *Lab) recordCrashedNodes(ctx context.Context) {
+	l.crashCheck.Lock()
+	defer l.crashCheck.Unlock()
+	var status processes.Status
+	if err := l.client.Call(ctx, http.MethodGet, "/status", nil, &status); err != nil {
+		// The run's own checks report a supervisor that does not respond.
+		return
+	}
+	l.mu.Lock()
+	l.crashed = nil
+	for _, m := range status.Members {
+		if m.State == processes.Ended && len(m.Crashes) > 0 {
+			l.crashed = append(l.crashed, m.Name)
+		}
+	}
+	l.mu.Unlock()
+	// After an error, RefreshMembersLoop records the voters.
+	_ = l.reloadMembers()
 }

@@ -3,14 +3,13 @@ package load
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"os"
-	"runtime"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/chaos/machine"
 )
 
 // machineSampleInterval is the interval between two measurements, which are very cheap.
@@ -40,12 +39,8 @@ func recordMachineLoad(ctx context.Context, record *history.Recorder) {
 			say(history.Busy, 100*float64(nowBusy-busy)/float64(nowAll-all))
 		}
 		busy, all = nowBusy, nowAll
-		if text, err := os.ReadFile("/proc/loadavg"); err == nil {
-			var running int
-			if fields := strings.Fields(string(text)); len(fields) > 3 {
-				_, _ = fmt.Sscanf(fields[3], "%d/", &running)
-				say(history.Load, float64(running)/float64(runtime.NumCPU()))
-			}
+		if runnable, known := machine.RunnablePerCPU(); known {
+			say(history.Load, runnable)
 		}
 		began := time.Now()
 		if _, err := f.WriteAt([]byte{1}, 0); err == nil && f.Sync() == nil {
