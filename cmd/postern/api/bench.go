@@ -105,6 +105,7 @@ func (c *benchCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err != nil {
 		return err
 	}
+	cli.WarnOfUnusedAccepts(g, c.Accept, report.Evidence)
 	if g.Output == "json" {
 		cli.JSON(g.Stdout, report)
 	} else {

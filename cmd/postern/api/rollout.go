@@ -145,6 +145,7 @@ func (c *rolloutCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", c.Stage, restapis.Explained(err))
 	}
+	cli.WarnOfUnusedAccepts(g, c.Accept, report.Evidence)
 	if g.Output == "json" {
 		cli.JSON(g.Stdout, report)
 	} else {

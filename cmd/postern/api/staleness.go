@@ -126,6 +126,7 @@ func (c *Staleness) Run(ctx context.Context, g *cli.Globals) error {
 	if err != nil {
 		return err
 	}
+	cli.WarnOfUnusedAccepts(g, c.Accept, verdict)
 	if g.Output == "json" {
 		cli.JSON(g.Stdout, struct {
 			ExitCode cli.ExitCode       `json:"exit_code"`

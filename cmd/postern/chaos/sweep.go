@@ -64,7 +64,7 @@ make meanwhile, several failures at once, partial failures, or the return after 
 retries and no open connections.
 
 Exit codes: 0 if the application survived every failure that was tried; 1 if it did not recover from one within
---max-recovery; 2 if evidence is missing, or a doubt is not accepted.
+--max-recovery; 2 if evidence is missing, a doubt is not accepted, or an overloaded machine can explain a failure.
 
 Examples:
   postern chaos sweep --from clients https://api.shop.example/orders
@@ -174,6 +174,11 @@ func (c *sweepCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err != nil {
 		return err
 	}
+	var failures []string
+	for _, row := range result.Rows {
+		failures = append(failures, row.Name)
+	}
+	cli.WarnOfUnusedAccepts(g, c.Accept, result.Evidence, failures...)
 	if g.Output == "json" {
 		cli.JSON(g.Stdout, result)
 	} else {

@@ -111,6 +111,11 @@ func (c *Command) judge(ctx context.Context, g *cli.Globals, admin adminv1.Admin
 		return err
 	}
 	result := report.Result()
+	var findings []string
+	for _, f := range report.Findings {
+		findings = append(findings, f.Kind, f.Kind+":"+f.Subject)
+	}
+	cli.WarnOfUnusedAccepts(g, c.Accept, result, findings...)
 	if g.Output == "json" {
 		cli.JSON(g.Stdout, struct {
 			*projectcheck.Report

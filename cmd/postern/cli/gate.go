@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"reflect"
+	"slices"
 
 	"github.com/alecthomas/kong"
 
@@ -19,6 +20,20 @@ func (Gate) isGate() {}
 // Doubts is the flag of a gate whose result can have doubts.
 type Doubts struct {
 	Accept []string `help:"Doubts that do not make the result inconclusive, by the names that the command prints." placeholder:"NAME"`
+}
+
+// WarnOfUnusedAccepts reports each name in --accept that is neither a doubt of the result nor one of the other names.
+// Such a name is no error, because a doubt need not arise in every run, and an unused name cannot cause a pass.
+func WarnOfUnusedAccepts(g *Globals, accepted []string, result evidence.Result, others ...string) {
+	known := slices.Clone(others)
+	for _, doubt := range result.Doubts {
+		known = append(known, doubt.Name)
+	}
+	for _, name := range accepted {
+		if !slices.Contains(known, name) {
+			Fprintf(g.Stderr, "warning: --accept %q matches nothing in this run%s\n", name, didYouMean(name, known))
+		}
+	}
 }
 
 // gate is a command that embeds a Gate.
@@ -82,7 +97,11 @@ func PrintFindings(w io.Writer, result evidence.Result) {
 	var lines [][2]string
 	labels := map[evidence.Status]string{evidence.Observed: "observed", evidence.Failed: "FAILED", evidence.Missing: "MISSING"}
 	for _, requirement := range result.Requirements {
-		if !requirement.IsRoutine || requirement.Status != evidence.Observed {
+		switch {
+		case requirement.Status == evidence.Failed:
+			// The text alone would read as a claim that the requirement has held.
+			lines = append(lines, [2]string{labels[requirement.Status], "Required, but not met: " + requirement.Text + "."})
+		case !requirement.IsRoutine || requirement.Status != evidence.Observed:
 			lines = append(lines, [2]string{labels[requirement.Status], requirement.Text + "."})
 		}
 	}
