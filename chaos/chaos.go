@@ -279,6 +279,7 @@ func runWithLoad(ctx, asked context.Context, cfg Config, s clusterUnderTest, sho
 	var tracker *staleness.Tracker
 	loaded := make(chan error, 1)
 	if cfg.Rate > 0 {
+		go s.WatchCrashedNodes(following)
 		tracker = &shown.staleness
 		roots, err := s.RootCAs()
 		if err != nil {
@@ -438,17 +439,12 @@ func DelaysDNSChanges(e *experiment.Experiment) bool {
 	})
 }
 
-// stalenessBound is how long the second edge of a temporary cluster keeps serving without contact to the control
-// plane, before it denies requests. The first edge has no such limit.
-const stalenessBound = 2 * time.Second
-
 // StartTemporaryCluster starts a temporary cluster in a directory that end removes. The cluster also stops when this
 // process exits or is killed. The function progress receives its startup messages.
 func StartTemporaryCluster(
 	ctx context.Context, binary, dir string, layout processes.Layout, progress func(processes.Progress),
 ) (end func() error, err error) {
 	layout.FreePorts = true
-	layout.MaxStaleness = []time.Duration{0, stalenessBound}
 	if layout.Settings == nil {
 		layout.Settings = load.TemporaryClusterSettings()
 	}

@@ -2,6 +2,7 @@ package chaos
 
 import (
 	"fmt"
+	"net/http"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -82,7 +83,8 @@ func TestFaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	cluster := filepath.Join(dir, "cluster")
-	end, err := StartTemporaryCluster(t.Context(), binary, cluster, processes.Layout{}, nil)
+	layout := processes.Layout{MaxStaleness: []time.Duration{0, experiment.TestedBound}}
+	end, err := StartTemporaryCluster(t.Context(), binary, cluster, layout, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,6 +94,7 @@ func TestFaults(t *testing.T) {
 		}
 	})
 	t.Run("load after a fault", func(t *testing.T) { awaitsEdges(t, cluster) })
+	t.Run("a power failure ends early", func(t *testing.T) { restartsAfterLapse(t, cluster) })
 	tried := map[string]bool{}
 	for i, f := range threatened {
 		kind, _, _ := strings.Cut(f.fault, " ")
@@ -152,7 +155,7 @@ func awaitsEdges(t *testing.T, cluster string) {
 		t.Fatal(err)
 	}
 	began := time.Now()
-	const lasts = 2 * stalenessBound
+	const lasts = 2 * experiment.TestedBound
 	cut, err := fault.Parse("links edge2 nodes cut")
 	if err != nil {
 		t.Fatal(err)
@@ -160,11 +163,53 @@ func awaitsEdges(t *testing.T, cluster string) {
 	if _, err := l.InjectFault(t.Context(), cut, lasts); err != nil {
 		t.Fatal(err)
 	}
-	poll.Until(t, "edge2 denies", func() bool { return time.Since(began) > stalenessBound })
+	poll.Until(t, "edge2 denies", func() bool { return time.Since(began) > experiment.TestedBound })
 	if _, err := load.New(t.Context(), load.Config{Record: record, Members: l.Members, Roots: roots, EdgePort: l.EdgePort(), Rate: 1}); err != nil {
 		t.Fatal(err)
 	}
 	if took := time.Since(began); took < lasts {
 		t.Errorf("the load was ready after %v, while edge2 denied everything", took)
+	}
+}
+
+// restartsAfterLapse checks that the lab restarts a node whose power fault the supervisor no longer knows.
+func restartsAfterLapse(t *testing.T, cluster string) {
+	l, err := lab.Open(cluster, history.New(nil, time.Now, nil))
+	if err != nil {
+		t.Fatal(err)
+	}
+	supervisor, err := processes.Find(cluster)
+	if err != nil {
+		t.Fatal(err)
+	}
+	hasDeadNode := func() bool {
+		var status processes.Status
+		if err := supervisor.Call(t.Context(), http.MethodGet, "/status", nil, &status); err != nil {
+			t.Fatal(err)
+		}
+		return slices.ContainsFunc(status.Members, func(m processes.MemberStatus) bool { return m.State == processes.Ended })
+	}
+	power, err := fault.Parse("disk follower lost 100%")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := l.InjectFault(t.Context(), power, 0); err != nil {
+		t.Fatal(err)
+	}
+	poll.Until(t, "a write cuts the node's power", func() bool {
+		response, err := http.Post("http://"+l.APIAddress()+"/restapis", "application/json", strings.NewReader(`{"name":"a"}`))
+		if err == nil {
+			response.Body.Close()
+		}
+		return hasDeadNode()
+	})
+	if err := supervisor.Call(t.Context(), http.MethodDelete, "/faults", processes.Unwanted{}, nil); err != nil {
+		t.Fatal(err)
+	}
+	if err := l.EndAllFaults(t.Context()); err == nil || !strings.Contains(err.Error(), "ended early") {
+		t.Errorf("EndAllFaults = %v, want an error about the early end", err)
+	}
+	if hasDeadNode() {
+		t.Error("the node was not restarted")
 	}
 }

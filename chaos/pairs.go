@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/posternhq/postern/chaos/experiment"
 )
 
 // survivableFaults lists the common faults that are combined into pairs. Each ends within seconds, and a healthy cluster must
@@ -96,7 +98,7 @@ const (
 	// edgesCutDuration is how long the fault edgesCut disconnects the edges from the nodes. An edge has time to
 	// exceed its limit for serving without the control plane, and then to receive some requests. The fault
 	// still ends before the next pair of faults begins.
-	edgesCutDuration = 2*stalenessBound + pairDuration/6
+	edgesCutDuration = 2*experiment.TestedBound + pairDuration/6
 )
 
 // edgesCut is the fault that disconnects the edges from the nodes. Among survivableFaults, it is the

@@ -108,7 +108,11 @@ func (l *progressReporter) reportLoop(ctx context.Context, over <-chan struct{},
 				checked = began
 			}
 		}
-		outcome := verdict.ComputeOutcome(l.cfg.Experiment, &journal, nil, verdict.Config{Running: true, Drawn: l.cfg.Judged.Drawn})
+		outcome := verdict.ComputeOutcome(l.cfg.Experiment, &journal, nil, verdict.Config{
+			Running: true,
+			Drawn:   l.cfg.Judged.Drawn,
+			Cluster: l.cfg.Judged.Cluster,
+		})
 		left := l.totalPauses() - time.Since(checked)
 		if s := journal.SteadyStates; s.After != nil || s.Before != nil && !s.Before.Met || left < 0 {
 			// The method has finished.

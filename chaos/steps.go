@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/posternhq/postern/chaos/experiment"
 )
 
 // faultStep is one step of a generated experiment. It has either a fault or an operation.
@@ -21,7 +23,9 @@ type faultStep struct {
 // formatExperiment returns the text of an experiment file that runs the given steps.
 func formatExperiment(title, description string, steps []faultStep) []byte {
 	var b strings.Builder
-	fmt.Fprintf(&b, "title: %q\ndescription: %q\nmethod:\n", title, description)
+	fmt.Fprintf(&b, "title: %q\ndescription: %q\n", title, description)
+	// One edge has a staleness bound and the other has none, so that faults can exercise both guarantees 7 and 8.
+	fmt.Fprintf(&b, "extensions: [{name: postern, cluster: {max_staleness: {edge2: %v}}}]\nmethod:\n", experiment.TestedBound)
 	var now, end time.Duration
 	for i, s := range steps {
 		begins := now + s.delay

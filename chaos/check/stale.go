@@ -1,9 +1,7 @@
 package check
 
 import (
-	"fmt"
 	"maps"
-	"slices"
 	"time"
 
 	"github.com/posternhq/postern/chaos/history"
@@ -34,14 +32,9 @@ func (s *staleEdges) add(l history.Line, known map[string]time.Duration) {
 	s.bounds[l.Target] = bound
 }
 
-// StaleEdges describes each edge that has denied requests because it exceeded its staleness bound.
-func (c *Checkers) StaleEdges() (out []string) {
+// StaleEdges returns the staleness bound of each edge that has denied requests because it exceeded that bound.
+func (c *Checkers) StaleEdges() map[string]time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, edge := range slices.Sorted(maps.Keys(c.stale.bounds)) {
-		out = append(out, fmt.Sprintf(
-			"%s has a staleness bound of %v (--max-staleness), and denied all requests once it had been out of contact with the nodes for longer",
-			edge, c.stale.bounds[edge]))
-	}
-	return out
+	return maps.Clone(c.stale.bounds)
 }

@@ -60,7 +60,7 @@ func TestEvidence(t *testing.T) {
 		{"true", map[string]any{"guarantee": 1, "holds": true, "evidence": "x"}, ""},
 		{"false", map[string]any{"guarantee": 1, "holds": true, "evidence": "x"}, "no"},
 	} {
-		e, mistakes := Parse([]byte("title: t\nmethod:\n- {type: probe, name: p, provider: {type: postern, errors: all}, tolerance: " + c.tolerance + "}"))
+		e, mistakes := Parse([]byte("title: t\nmethod:\n- {type: probe, name: p, provider: {type: postern, guarantee: 1}, tolerance: " + c.tolerance + "}"))
 		if len(mistakes) > 0 {
 			t.Fatalf("the tolerance %v has the errors %v, want none", c.tolerance, mistakes)
 		}
@@ -95,7 +95,6 @@ func TestCantApply(t *testing.T) {
 		{call, "{type: jsonpath, path: $.body.state, expect: ok}", true},
 		{call, "{type: jsonpath, path: $.state, expect: ok}", false},
 		{"{type: postern, latency: all p99}", "[0, 250]", true},
-		{"{type: postern, latency: all p99}", "250ms", false},
 		{"{type: postern, latency: all p99}", "{type: jsonpath, path: $.a}", false},
 		{"{type: postern, guarantee: 1}", "true", true},
 		{"{type: postern, guarantee: 1}", "{type: range, range: [0, 1]}", false},

@@ -36,6 +36,8 @@ type Experiment struct {
 	Runtime           Runtime
 	Programs          []*Program
 	Safeguards        []*Safeguard
+	// Cluster holds what the file states about its cluster.
+	Cluster Cluster
 	// Client is nil unless the experiment tests a deployed application.
 	Client *Client
 	// Notes point out the parts of the file that are ignored, or whose meaning may be surprising.

@@ -35,12 +35,16 @@ func (p *parser) parseExtensions(v *document.Value, e *Experiment) {
 			p.reportMissingKey(v, "name", "the extension has no name")
 		case name.Text == "postern":
 			p.parseStrictMap(v, "the extension postern", keyParsers{
-				"name":   nil,
-				"client": func(v *document.Value) { e.Client = p.parseClient(v) },
+				"name":    nil,
+				"client":  func(v *document.Value) { e.Client = p.parseClient(v) },
+				"cluster": func(v *document.Value) { e.Cluster = p.parseCluster(v) },
 				"programs": func(v *document.Value) {
 					p.forEachItem(v, "programs", func(v *document.Value) { e.Programs = append(e.Programs, p.parseProgram(v, e.Programs)) })
 				},
 			})
+			if cluster := v.Get("cluster"); cluster != nil && e.Client != nil {
+				p.errorf(cluster, "an experiment with a client runs on the cluster in which the application is deployed: remove cluster")
+			}
 		case isLikelyTypo(name.Text, "postern"):
 			p.errorf(name, "unknown extension %q: postern?", name.Text)
 		default:

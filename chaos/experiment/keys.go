@@ -19,8 +19,8 @@ func (p *parser) parseStrictMap(v *document.Value, what string, known keyParsers
 	return p.parseMap(v, what, known, true)
 }
 
-// parseLenientMap reads a map that may also contain keys of other tools. Unknown keys are noted as ignored, but a
-// key that resembles a known key is an error.
+// parseLenientMap reads a map that may also contain keys of other tools. A key that resembles a known key is an
+// error, and judgeUnknownKeys decides about the other unknown keys.
 func (p *parser) parseLenientMap(v *document.Value, what string, known keyParsers) bool {
 	return p.parseMap(v, what, known, false)
 }
@@ -49,7 +49,7 @@ func (p *parser) parseMap(v *document.Value, what string, known keyParsers, all 
 		case all:
 			p.errorf(f.At, "unknown key %q: %s can have %s", f.Key, what, joinWithOr(names))
 		default:
-			p.notef(f.At, "the key %q of %s is ignored", f.Key, what)
+			p.unknownKeys = append(p.unknownKeys, unknownKey{Field: f, in: what, step: p.step})
 		}
 	}
 	return true
@@ -68,9 +68,15 @@ var misplacedKeys = []struct {
 	{"the hypothesis", "in runtime, under hypothesis", underRuntime},
 	{"an experiment", "in runtime, under hypothesis", underRuntime},
 	{"an experiment", "in the extension postern", []string{"programs", "client"}},
+	{"an experiment", underCluster, clusterKeys},
+	{"the extension postern", underCluster, clusterKeys},
+	{"runtime", underCluster, clusterKeys},
 }
 
+const underCluster = "in the experiment's cluster, as in extensions: [{name: postern, cluster: {nodes: 5}}]"
+
 var (
+	clusterKeys    = []string{"nodes", "edges", "dns_profile", "dns_speed", "max_staleness"}
 	besideProvider = []string{"tolerance", "pauses", "background", "dry", "setting"}
 	underRuntime   = []string{"strategy", "frequency", "fail_fast"}
 )
@@ -78,7 +84,7 @@ var (
 // expectedKeyLocation returns where a misplaced key belongs, or an empty string if that is unknown.
 func expectedKeyLocation(key, in string) string {
 	for _, m := range misplacedKeys {
-		if m.in == in && slices.Contains(m.keys, key) {
+		if m.in == in && slices.Contains(m.keys, strings.ReplaceAll(key, "-", "_")) {
 			return m.right
 		}
 	}

@@ -130,7 +130,7 @@ func TestNotes(t *testing.T) {
 	text := `title: t
 owner: me
 method:
-- {type: action, name: a, labels: [x], provider: {type: http, url: x, expected_status: 200}}
+- {type: action, name: a, labels: [x], provider: {type: http, url: x, vendor_hint: 200}}
 extensions: [{name: vendor, data: x}]
 controls: [{name: tracing, provider: {type: python, module: chaostracing.control}}]
 steady-state-hypothesis:
@@ -144,7 +144,7 @@ steady-state-hypothesis:
 	want := []string{
 		`2:1: the key "owner" of an experiment is ignored`,
 		`4:27: the key "labels" of an activity is ignored`,
-		`4:71: the key "expected_status" of the provider is ignored`,
+		`4:71: the key "vendor_hint" of the provider is ignored`,
 		`5:14: the extension "vendor" is ignored`,
 		`6:12: the control "tracing" is skipped`,
 		`9:46: nothing can meet this tolerance: the result has no shops, only status, stderr, stdout: the tolerance needs a target`,

@@ -29,7 +29,12 @@ func (o Options) Parse(text []byte) (*Experiment, []*document.Error) {
 	if err != nil {
 		return nil, []*document.Error{err.(*document.Error)}
 	}
-	p := &parser{Options: o, activitiesByName: map[string]*Activity{}, expandedByPostern: map[*document.Value]bool{}}
+	p := &parser{
+		Options:           o,
+		activitiesByName:  map[string]*Activity{},
+		expandedByPostern: map[*document.Value]bool{},
+		parsedProviders:   map[position]bool{},
+	}
 	e := p.parseExperiment(root)
 	e.Notes = sortAndDedupErrors(p.notes)
 	if len(p.errs) > 0 {
@@ -57,6 +62,10 @@ type parser struct {
 	// expandedByPostern marks the strings in which only Postern expands ${name}, such as URLs and pauses. An undefined
 	// name there must come from the command line, because no shell will expand it.
 	expandedByPostern map[*document.Value]bool
+	// step is the activity that is being parsed, or nil.
+	step            *document.Value
+	unknownKeys     []unknownKey
+	parsedProviders map[position]bool
 }
 
 // nameUse is a position in the file that refers to a program or a setting.
@@ -144,6 +153,7 @@ func (p *parser) parseExperiment(v *document.Value) *Experiment {
 			p.errorf(use.at, "no program has the name %q: the extension postern lists them", use.name)
 		}
 	}
+	p.judgeUnknownKeys()
 	p.checkSettingRefs(e)
 	if len(p.errs) == 0 {
 		p.checkClientSteps(e)
@@ -237,6 +247,9 @@ func (p *parser) parseActivities(v *document.Value, what string) []*Activity {
 // parseActivity parses an action or a probe. read decides how unknown keys are treated: p.parseStrictMap rejects
 // them, and p.parseLenientMap tolerates the keys of other tools. more lists additional keys that the caller allows.
 func (p *parser) parseActivity(v *document.Value, read func(*document.Value, string, keyParsers) bool, more keyParsers) *Activity {
+	outer := p.step
+	p.step = v
+	defer func() { p.step = outer }()
 	a := &Activity{At: v}
 	known := keyParsers{
 		"name":       p.stringParser(&a.Name, "the name"),
@@ -279,6 +292,9 @@ func (p *parser) parseActivity(v *document.Value, read func(*document.Value, str
 	}
 	if t := a.Tolerance; t != nil && t.Target != "" {
 		p.validateToleranceTarget(v.Get("tolerance").Get("target"), a.Provider)
+	}
+	if probe := a.Provider.Postern; a.Tolerance != nil && probe != nil && probe.IsMeasurement() {
+		p.checkBounds(v.Get("tolerance"), probe)
 	}
 	if a.Tolerance != nil {
 		p.warnIfToleranceMismatched(v.Get("tolerance"), a.Tolerance, a.Provider)

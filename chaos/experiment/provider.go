@@ -18,6 +18,7 @@ func (p *parser) parseProvider(v *document.Value, a *Activity) {
 		p.reportMissingKey(v, "type", "the provider has no type: process, http or postern")
 		return
 	}
+	p.parsedProviders[positionOf(kind)] = true
 	switch kind.Text {
 	case "process":
 		a.Provider.Process = p.parseProcessProvider(v)

@@ -22,6 +22,9 @@ const Revoked = "revoked"
 // IsMeasurement reports whether the activity is a probe that returns a number.
 func (p *Postern) IsMeasurement() bool { return p.Calls != "" || p.Staleness != nil || p.Recovery }
 
+// IsErrorRate reports whether the activity returns a percentage. The other measurements return milliseconds.
+func (p *Postern) IsErrorRate() bool { return p.Calls != "" && p.Quantile == 0 }
+
 // parseStalenessProbe parses the value of a staleness probe, such as "edges p99".
 func (p *parser) parseStalenessProbe(v *document.Value) *Staleness {
 	of, percentile, _ := strings.Cut(strings.TrimSpace(v.Text), " ")

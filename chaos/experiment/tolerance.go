@@ -154,3 +154,27 @@ func (p *parser) warnIfToleranceMismatched(v *document.Value, t *Tolerance, of P
 			"what a program prints needs a tolerance with type: range and target: stdout")
 	}
 }
+
+// checkBounds reports a plain tolerance that no result of a measurement can meet as its author intends.
+func (p *parser) checkBounds(v *document.Value, probe *Postern) {
+	list, _ := v.Any().([]any)
+	if low, high, ok := asBounds(list); ok && low > high {
+		p.errorf(v, "the lower bound must come first: write [%s, %s]", v.Items[1].Text, v.Items[0].Text)
+	}
+	if probe.Recovery {
+		// checkRecoveryTolerance has stricter rules.
+		return
+	}
+	form := "two numbers of milliseconds, without units or separators, such as [0, 60000]"
+	if probe.IsErrorRate() {
+		form = "two percentages, without units or separators, such as [0, 1.5]"
+	}
+	isWrong := func(bound *document.Value) bool {
+		_, isNumber := asNumber(bound.Any())
+		return !isNumber && !isPlaceholder(bound.Text)
+	}
+	isScalar := v.Kind == document.Text || v.Kind == document.Bool
+	if len(v.Items) > 2 || slices.ContainsFunc(v.Items, isWrong) || isScalar && isWrong(v) {
+		p.errorf(v, "the tolerance of this probe must be %s", form)
+	}
+}

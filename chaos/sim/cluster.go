@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/internal/fault"
 )
 
@@ -25,6 +26,8 @@ type cluster struct {
 	recorder *recorder
 	// nodes contains the names of the nodes.
 	nodes []string
+	// maxStaleness has an entry for each edge with a staleness bound.
+	maxStaleness experiment.StalenessBounds
 	// activeFaults contains the active faults, by ID.
 	activeFaults map[int]*activeFault
 	// faultSets contains the fault set of every node process that was ever started. These sets count the hits

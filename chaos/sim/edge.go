@@ -27,7 +27,7 @@ func (l *cluster) startEdge(m *member) error {
 	p := m.process
 	e := &edgeProcess{p: p}
 	var err error
-	bound := stalenessBoundOf(m.name)
+	bound := l.maxStaleness.Of(m.name)
 	e.edge, err = edge.New(edge.Config{
 		MaxStaleness: bound, Freshness: func() time.Duration { return e.receiver.Freshness() },
 		ID: m.name, Port: edgePort, Network: stubNetwork{}, Now: p.wallClock, Logger: l.recorder.logger(p),
@@ -52,15 +52,6 @@ func (l *cluster) startEdge(m *member) error {
 }
 
 const edgePort = 443
-
-// stalenessBoundOf returns how long an edge keeps serving without contact to the control plane, or 0 for no limit.
-// Only edge2 has a limit, as in the temporary clusters of real chaos runs.
-func stalenessBoundOf(edge string) time.Duration {
-	if edge == "edge2" {
-		return 2 * time.Second
-	}
-	return 0
-}
 
 // serve handles a request between two addresses. It returns nil if the client gets no response.
 func (e *edgeProcess) serve(from, to netip.Addr, host string, header http.Header) *httptest.ResponseRecorder {

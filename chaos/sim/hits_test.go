@@ -34,6 +34,7 @@ func TestHits(t *testing.T) {
 	} {
 		e, mistakes := experiment.Parse([]byte(`
 title: t
+extensions: [{name: postern, cluster: {max_staleness: {edge2: 2s}}}]
 steady-state-hypothesis:
   title: edges answer
   probes: [{type: probe, name: errors, tolerance: [0, 1], provider: {type: postern, errors: edges}}]

@@ -28,7 +28,7 @@ func (l *load) observeCluster(ctx context.Context) {
 	l.recorder.addEvent(l.lifetime.NameAddedLine(l.shop.id + ".execute-api." + region + ".amazonaws.com"))
 	l.recorder.addEvent(l.lifetime.ClockSpeedLine())
 	for _, m := range l.members {
-		if bound := stalenessBoundOf(m.name); bound > 0 {
+		if bound := l.maxStaleness.Of(m.name); bound > 0 {
 			l.recorder.addEvent(history.Line{Kind: history.Bound, Target: m.name, Within: bound.Microseconds()})
 		}
 	}

@@ -15,13 +15,11 @@ import (
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/leadership"
-	realload "github.com/posternhq/postern/chaos/load"
 	"github.com/posternhq/postern/chaos/runner"
 	"github.com/posternhq/postern/chaos/staleness"
 	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/sched"
-	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
 // Config configures a run. Only the experiment is required.
@@ -29,11 +27,10 @@ type Config struct {
 	Experiment *experiment.Experiment
 	Variables  map[string]any
 	Seed       uint64
-	// Nodes, Edges and DNS are the numbers of processes. Zero values mean 3 nodes, 2 edges and 1 DNS
-	// server.
-	Nodes, Edges, DNS int
-	// Settings are the cluster's settings. If they are nil, those of a temporary cluster apply.
-	Settings *adminv1.Settings
+	// Cluster overrides what the experiment states about its cluster.
+	Cluster experiment.Cluster
+	// DNS is the number of DNS servers; 0 means 1.
+	DNS int
 	// Rate is how many operations each client begins in a second; 0 is DefaultRate.
 	Rate float64
 	// History, if set, receives the lines of the history.
@@ -101,22 +98,14 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	if err := CheckSupported(cfg.Experiment); err != nil {
 		return nil, err
 	}
-	or := func(n *int, other int) {
-		if *n == 0 {
-			*n = other
-		}
-	}
-	or(&cfg.Nodes, 3)
-	or(&cfg.Edges, 2)
-	or(&cfg.DNS, 1)
+	layout := cfg.Experiment.ClusterWith(cfg.Cluster)
+	cfg.Judged.Cluster = &layout
 	if cfg.Rate == 0 {
 		cfg.Rate = DefaultRate
 	}
-	if cfg.Settings == nil {
-		cfg.Settings = realload.TemporaryClusterSettings()
-	}
 	w := newWorld(cfg.Seed)
-	l := newCluster(w, cfg.Nodes, cfg.Edges, cfg.DNS)
+	l := newCluster(w, layout.Nodes, layout.Edges, max(cfg.DNS, 1))
+	l.maxStaleness = layout.MaxStaleness
 	defer l.shutdown()
 	judges := check.New(chaos.Bounds)
 	l.recorder = &recorder{world: w, logs: cfg.Log}
@@ -134,7 +123,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 		checkers: judges,
 		p:        l.clients,
 		rate:     cfg.Rate,
-		settings: cfg.Settings,
+		settings: chaos.LayoutOf(layout).Settings,
 		resumed:  make(chan struct{}),
 		deployed: map[string][]string{},
 		hashers:  map[string]*stateHasher{},

@@ -20,7 +20,7 @@ func BenchmarkRun(b *testing.B) {
 				if len(mistakes) > 0 {
 					b.Fatalf("parsing found %v, want no error", mistakes[0])
 				}
-				result, err := sim.Run(b.Context(), sim.Config{Experiment: e, Seed: seed, Edges: 20, Rate: 1})
+				result, err := sim.Run(b.Context(), sim.Config{Experiment: e, Seed: seed, Cluster: experiment.Cluster{Edges: 20}, Rate: 1})
 				if err != nil {
 					b.Fatal(err)
 				}

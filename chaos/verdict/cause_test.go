@@ -1,20 +1,25 @@
 package verdict
 
 import (
-	"strings"
 	"testing"
+
+	"github.com/posternhq/postern/chaos/experiment"
 )
 
-func TestStaleEdgeIsNoCauseOfStoppedWrites(t *testing.T) {
-	for why, want := range map[string]bool{
-		"after the method, progress: guarantee 16 is violated": false,
-		"after the method, static: guarantee 7 is violated":    true,
-		"after the method, door: status 403 instead of 200":    true,
+func TestStaleEdgeExplainsOnlyItsOwnErrors(t *testing.T) {
+	for probe, want := range map[*experiment.Postern]bool{
+		nil:                             true,
+		{Calls: "edges"}:                true,
+		{Calls: "edge2"}:                true,
+		{Calls: "own"}:                  true,
+		{Calls: "edge1"}:                false,
+		{Calls: "writes"}:               false,
+		{Calls: "dns"}:                  false,
+		{Calls: "edges", Quantile: 0.5}: false,
+		{Guarantee: 16}:                 false,
 	} {
-		findings := []Finding{{Kind: "hypothesis", Result: Deviated, Why: why}}
-		addStaleEdgesAsCause(findings, []string{"edge2 has a staleness bound"})
-		if got := strings.Contains(findings[0].Why, "A possible cause"); got != want {
-			t.Errorf("the finding %q names a cause: %v, want %v", findings[0].Why, got, want)
+		if got := noticesDenials(probe, "edge2"); got != want {
+			t.Errorf("the probe %+v notices the denials of edge2: %v, want %v", probe, got, want)
 		}
 	}
 }

@@ -66,7 +66,7 @@ func TestCoverage(t *testing.T) {
 			`The probe "front" ran before the step "lasting", so it says nothing about the faults.`,
 		}},
 		{"a program and an unjudged rate", program + method(lasting, rate), 2, "", []string{
-			`The probe "rate" has no tolerance, so nothing judged its result: 50.`,
+			`The probe "rate" has no tolerance, so nothing judged its result: 50 % of the requests to nodes failed.`,
 		}},
 		{"a program and an unjudged failure", program + method(lasting, smoke), 2, "", []string{exit22}},
 		{"a hypothesis and an unjudged failure", hypothesis(front) + method(lasting, smoke), 2, "", []string{exit22}},

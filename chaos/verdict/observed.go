@@ -7,6 +7,8 @@ import (
 	"maps"
 	"strings"
 
+	"github.com/posternhq/postern/chaos/calls"
+	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/runner"
 )
 
@@ -20,17 +22,57 @@ func DescribeObserved(r *runner.Run) string {
 		return "skipped because of a dry run"
 	}
 	text := strings.Join(r.Exception, "; ")
-	if text == "" {
-		text = formatOutput(r.Output, tolerance)
-	}
-	if p := r.PosternProvider(); p != nil && p.Recovery && r.FailedToRun() {
+	if r.FailedToRun() && text != "" {
 		// The text is the cause of a failure, and not a result.
 		return text
 	}
+	contrast := " instead of "
+	if p := r.PosternProvider(); text == "" && p != nil && p.IsMeasurement() {
+		text = describeMeasurement(p, quoteValue(r.Output)+unitOf(p))
+		contrast = ", but the tolerance is "
+	}
+	if text == "" {
+		text = formatOutput(r.Output, tolerance)
+	}
 	if r.ToleranceMet != nil && !*r.ToleranceMet && tolerance != nil {
-		text += " instead of " + DescribeExpected(r)
+		text += contrast + DescribeExpected(r)
 	}
 	return text
+}
+
+// describeMeasurement returns a clause that says what a probe has measured. The value includes its unit.
+func describeMeasurement(p *experiment.Postern, value string) string {
+	groups := map[string]string{"writes": "the writes", "reads": "the reads", calls.Own: "your requests", calls.All: "all requests"}
+	requests := cmp.Or(groups[p.Calls], "the requests to "+p.Calls)
+	switch {
+	case p.Recovery:
+		return "the client recovered after " + value
+	case p.IsErrorRate():
+		return fmt.Sprintf("%s of %s failed", value, requests)
+	case p.Staleness == nil:
+		return fmt.Sprintf("the %s latency of %s was %s", nameOfQuantile(p.Quantile), requests, value)
+	case p.Staleness.Of == experiment.Revoked:
+		return "revoked access kept working for " + value
+	}
+	return fmt.Sprintf("the %s staleness of %s was %s", nameOfQuantile(p.Staleness.Quantile), p.Staleness.Of, value)
+}
+
+func nameOfQuantile(fraction float64) string {
+	if fraction == 1 {
+		return "highest"
+	}
+	return fmt.Sprintf("p%.6g", 100*fraction)
+}
+
+// unitOf returns the unit of a probe's result after a space, or an empty string. The probe may be nil.
+func unitOf(p *experiment.Postern) string {
+	switch {
+	case p == nil || !p.IsMeasurement():
+		return ""
+	case p.IsErrorRate():
+		return " %"
+	}
+	return " ms"
 }
 
 // DescribeExpected describes what the tolerance of an activity accepts. It returns an empty string if there is no
@@ -39,11 +81,21 @@ func DescribeExpected(r *runner.Run) string {
 	if r.Tolerance() == nil {
 		return ""
 	}
+	unit := unitOf(r.PosternProvider())
+	if typed, ok := r.Tolerance().(map[string]any); ok {
+		if bounds, ok := typed["range"].([]any); ok && unit != "" {
+			return quoteValue(bounds[0]) + " to " + quoteValue(bounds[1]) + unit
+		}
+		return formatTolerance(typed)
+	}
 	status, _ := r.Output.(map[string]any)
 	if list, ok := r.Tolerance().([]any); ok && len(list) == 2 && status["status"] == nil {
 		// A tolerance with two values is a range, unless the result is an exit code or HTTP status. Then it
 		// lists the two accepted values.
-		return quoteValue(list[0]) + " to " + quoteValue(list[1])
+		return quoteValue(list[0]) + " to " + quoteValue(list[1]) + unit
+	}
+	if unit != "" {
+		return "exactly " + formatTolerance(r.Tolerance()) + unit
 	}
 	return formatTolerance(r.Tolerance())
 }

@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/posternhq/postern/chaos/check"
 	"github.com/posternhq/postern/chaos/experiment"
@@ -66,6 +67,9 @@ type Finding struct {
 	Why string `json:"why,omitempty"`
 	// Guarantee is the number of a guarantee. Its verdict has the evidence.
 	Guarantee int `json:"guarantee,omitempty"`
+
+	// source is the step, probe or program of the experiment that has deviated or failed, or nil.
+	source *runner.Run
 }
 
 // NothingTested is the headline of a run in which nothing held and nothing went wrong.
@@ -77,6 +81,8 @@ type Outcome struct {
 	Headline string `json:"headline"`
 	Sentence string `json:"sentence"`
 	ExitCode int    `json:"exit_code"`
+	// Cluster is the cluster on which the run began. It is nil for a run on a deployed application.
+	Cluster *experiment.Cluster `json:"cluster,omitempty"`
 	// Findings begin with the hypothesis. The others are ordered by how much they matter.
 	Findings []Finding `json:"findings"`
 	// Warnings lists the circumstances that weaken the run's conclusions.
@@ -90,12 +96,14 @@ type Config struct {
 	// Drawn is true if the experiment's faults were chosen at random. Such a fault may be impossible to
 	// inject, because another fault has killed or paused its target, and it may hit nothing.
 	Drawn bool
+	// Cluster is copied to the outcome.
+	Cluster *experiment.Cluster
 	// Running is true if the run has not ended yet, so the outcome is provisional.
 	Running bool
 	// Warnings contains the warnings from checking the history.
 	Warnings []string
-	// StaleEdges contains a description of each edge that has denied requests because of its staleness bound.
-	StaleEdges []string
+	// StaleEdges holds the staleness bound of each edge that has denied requests because of that bound.
+	StaleEdges map[string]time.Duration
 	// Traffic describes the user's requests. It is nil if the run cannot have any, as in a simulation.
 	Traffic *usertraffic.Coverage
 	// AddEvidence, if set, adds the doubts, the scope and the limits that only the caller knows.
@@ -119,7 +127,7 @@ func ComputeOutcome(e *experiment.Experiment, j *runner.Journal, guarantees []ch
 	for _, r := range slices.Concat(j.Run, j.Rollbacks) {
 		switch {
 		case r.ToleranceMet != nil && !*r.ToleranceMet:
-			add("step", r.Name(), Deviated, DescribeObserved(r))
+			all = append(all, Finding{Kind: "step", Name: r.Name(), Result: Deviated, Why: DescribeObserved(r), source: r})
 		case r.FailedToRun() && cfg.Drawn:
 			left++
 		case r.FailedToRun():
@@ -152,7 +160,12 @@ func ComputeOutcome(e *experiment.Experiment, j *runner.Journal, guarantees []ch
 	}
 	for _, r := range j.Programs {
 		if r.FailedToRun() {
-			add("program", r.Name(), Failed, DescribeObserved(r))
+			failure := Finding{Kind: "program", Name: r.Name(), Result: Failed, Why: DescribeObserved(r)}
+			// The other entries are crashes of the cluster's processes.
+			if slices.ContainsFunc(e.Programs, func(p *experiment.Program) bool { return p.Name == r.Name() }) {
+				failure.source = r
+			}
+			all = append(all, failure)
 		}
 	}
 	if j.Stopped != nil {
@@ -182,6 +195,7 @@ func ComputeOutcome(e *experiment.Experiment, j *runner.Journal, guarantees []ch
 	result.Accept(cfg.Accept)
 	out := summarizeFindings(all, result)
 	out.Warnings = cfg.Warnings
+	out.Cluster = cfg.Cluster
 	if cfg.Running {
 		if len(all) == 0 {
 			out.Sentence = "nothing has failed."
@@ -216,28 +230,6 @@ func judgeFaultSteps(j *runner.Journal, drawn bool) (findings []Finding, warning
 		}
 	}
 	return slices.Concat(findings, earlyBackgroundFindings(j), earlyMeasurementFindings(j)), warnings
-}
-
-// addStaleEdgesAsCause adds a possible cause to the first deviated or failed finding: the edges that exceeded their
-// staleness bound. Users do not expect these edges to deny requests, because the built-in cluster sets the
-// bound by itself.
-func addStaleEdgesAsCause(findings []Finding, edges []string) {
-	i := slices.IndexFunc(findings, func(f Finding) bool {
-		return (f.Result == Deviated || f.Result == Failed) && !concernsOnlyNodes(f)
-	})
-	if i >= 0 && len(edges) > 0 {
-		findings[i].Why += ". A possible cause: " + strings.Join(edges, "; ")
-	}
-}
-
-// nodeGuarantees lists the guarantees of the control plane, which an edge that denies requests cannot violate.
-var nodeGuarantees = []int{1, 2, 12, 14, 16}
-
-// concernsOnlyNodes reports whether a finding is about one of nodeGuarantees, or about a probe of such a guarantee.
-func concernsOnlyNodes(f Finding) bool {
-	return slices.ContainsFunc(nodeGuarantees, func(number int) bool {
-		return f.Guarantee == number || strings.HasSuffix(f.Why, fmt.Sprintf("guarantee %d is violated", number))
-	})
 }
 
 // whyFaultCutShort returns a warning if the experiment ended so soon after the step r injected a fault that the
@@ -277,6 +269,7 @@ func judgeHypothesis(e *experiment.Experiment, j *runner.Journal, guarantees []c
 		open = fmt.Sprintf("%s, %s: %s", when, last.Name(), DescribeObserved(last))
 		if s.Deviated() {
 			out.Result, out.Why = result, open
+			out.source = last
 		}
 		return s.Deviated()
 	}

@@ -39,7 +39,7 @@ func TestOf(t *testing.T) {
 		},
 		"errors of calls": {
 			text:     "method: [{type: probe, name: calls, tolerance: [0, 1], provider: {type: postern, errors: edges}}]",
-			headline: "Deviated", says: `The step "calls" deviated: 50 instead of 0 to 1.`, code: 1,
+			headline: "Deviated", says: `The step "calls" deviated: 50 % of the requests to edges failed, but the tolerance is 0 to 1 %.`, code: 1,
 		},
 		"no calls": {
 			text:     "method: [{type: probe, name: calls, tolerance: [0, 1], provider: {type: postern, errors: edge9}}]",
@@ -80,7 +80,7 @@ func TestOf(t *testing.T) {
 			says: `The safeguard "enough" did not hold: exit code 1 instead of 0, so the experiment was stopped.`, headline: "Not done", code: 2,
 		}, "safeguard that hangs": {
 			text: "controls: [{name: s, provider: {type: python, module: chaosaddons.controls.safeguards, arguments: {probes: [{type: probe, name: enough, frequency: 0.1, tolerance: 0, provider: {type: process, path: sleep, timeout: 0.2, arguments: [60]}}]}}}]\n" + step,
-			says: `The safeguard "enough" did not hold: sleep did not end within 200ms instead of 0, so the experiment was stopped.`, headline: "Not done", code: 2,
+			says: `The safeguard "enough" did not hold: sleep did not end within 200ms, so the experiment was stopped.`, headline: "Not done", code: 2,
 		},
 
 		"violated": {

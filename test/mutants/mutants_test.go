@@ -79,6 +79,7 @@ steady-state-hypothesis:
   - {type: probe, name: guarantee, provider: {type: postern, guarantee: %d}}
 `, m.guarantee)
 	}
+	b.WriteString("extensions: [{name: postern, cluster: {max_staleness: {edge2: 2s}}}]\n")
 	b.WriteString("method:\n")
 	end, now := loadAlone, time.Duration(0)
 	if !m.real() {

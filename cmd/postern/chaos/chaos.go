@@ -19,6 +19,7 @@ type Commands struct {
 	Run    runCmd    `cmd:"" help:"Run an experiment, and check every guarantee."`
 	Sweep  sweepCmd  `cmd:"" help:"Find the single failures that your deployed application does not survive."`
 	List   listCmd   `cmd:"" help:"List the built-in experiments."`
+	Show   showCmd   `cmd:"" help:"Print a built-in experiment, to start your own from it."`
 	Random randomCmd `cmd:"" help:"Inject random faults, chosen by a seed."`
 	Pairs  pairsCmd  `cmd:"" help:"Run all pairs of faults."`
 	Stop   stopCmd   `cmd:"" help:"Stop the running experiment, and roll it back."`
@@ -38,6 +39,7 @@ process that exited unexpectedly); 2 if the run was inconclusive.
 Examples:
   postern chaos list
   postern chaos run leader-killed
+  postern chaos show leader-killed > shop.yaml
   postern chaos run shop.yaml
   postern chaos sweep --from clients https://api.shop.example/orders
   postern chaos random --for 2m --seed 7`
@@ -114,6 +116,7 @@ type checkCmd struct {
 func (checkCmd) Help() string {
 	return `Reports every error with its line and column, including features of Chaos Toolkit that Postern cannot run, such as
 Python functions. Ignored parts, such as the keys of other tools, are listed on standard error and are not errors.
+An unknown key that holds steps or a condition is an error, because a run would pass without them.
 
 Example:
   postern chaos check experiments/*.yaml`

@@ -1,57 +1,125 @@
 package chaos
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 
-	clients "github.com/posternhq/postern/chaos/load"
+	"github.com/alecthomas/kong"
+
+	"github.com/posternhq/postern/chaos"
+	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/dnsprop/propagation"
-	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
 // layout contains the flags that describe a temporary or simulated cluster.
 type layout struct {
-	Nodes      int      `default:"3" help:"Control-plane nodes of the temporary or simulated cluster." placeholder:"N"`
-	Edges      int      `default:"2" help:"Edges of that cluster." placeholder:"N"`
-	DNSProfile string   `name:"dns-profile" help:"How fast DNS changes propagate in that cluster: instant, fast, aws or hostile. By default they take 100 ms, and answers have a TTL of 2 s." placeholder:"NAME"`
-	DNSSpeed   *float64 `name:"dns-speed" help:"Speed of that cluster's DNS clock: 60 runs a minute in a second. The default is 1." placeholder:"N"`
+	Nodes        int      `default:"3" help:"Control-plane nodes of the temporary or simulated cluster. These flags override the cluster that an experiment states." placeholder:"N"`
+	Edges        int      `default:"2" help:"Edges of that cluster." placeholder:"N"`
+	DNSProfile   string   `name:"dns-profile" help:"How fast DNS changes propagate in that cluster: instant, fast, aws or hostile. By default they take 100 ms, and answers have a TTL of 2 s." placeholder:"NAME"`
+	DNSSpeed     *float64 `name:"dns-speed" help:"Speed of that cluster's DNS clock: 60 runs a minute in a second. The default is 1." placeholder:"N"`
+	MaxStaleness []string `help:"How long that cluster's edges serve without contact to the nodes: 30s for all edges, or edge2=30s for one. 0 means no bound." placeholder:"[EDGE=]DURATION"`
+
+	// typed lists the flags on the command line, which override a file even if they have their default values.
+	typed []string
+	// bounds is the parsed MaxStaleness, or nil.
+	bounds experiment.StalenessBounds
+}
+
+// AfterApply is called by kong.
+func (l *layout) AfterApply(parsed *kong.Context) error {
+	for _, step := range parsed.Path {
+		if step.Flag != nil && !step.Resolved {
+			l.typed = append(l.typed, step.Flag.Name)
+		}
+	}
+	return nil
 }
 
 // checkLayout returns an error if a flag is out of range.
 func (l *layout) checkLayout() error {
 	switch {
-	case l.Nodes < 1 || l.Nodes > 7:
-		return fmt.Errorf("--nodes %d: must be 1 to 7", l.Nodes)
-	case l.Edges < 1 || l.Edges > 200:
-		return fmt.Errorf("--edges %d: must be 1 to 200", l.Edges)
-	case l.DNSSpeed != nil && !(*l.DNSSpeed >= 1 && *l.DNSSpeed <= 3600):
-		return fmt.Errorf("--dns-speed %g: must be 1 to 3600", *l.DNSSpeed)
+	case l.Nodes < 1 || l.Nodes > experiment.MaxNodes:
+		return fmt.Errorf("--nodes %d: must be 1 to %d", l.Nodes, experiment.MaxNodes)
+	case l.Edges < 1 || l.Edges > experiment.MaxEdges:
+		return fmt.Errorf("--edges %d: must be 1 to %d", l.Edges, experiment.MaxEdges)
+	case l.DNSSpeed != nil && !(*l.DNSSpeed >= 1 && *l.DNSSpeed <= experiment.MaxDNSSpeed):
+		return fmt.Errorf("--dns-speed %g: must be 1 to %d", *l.DNSSpeed, experiment.MaxDNSSpeed)
 	}
 	if l.DNSProfile != "" {
 		if _, err := propagation.ResolveProfile(l.DNSProfile, nil); err != nil {
 			return errors.New("--dns-profile: " + err.Error())
 		}
 	}
+	return l.parseBounds()
+}
+
+func (l *layout) parseBounds() error {
+	if len(l.MaxStaleness) > 0 {
+		l.bounds = experiment.StalenessBounds{}
+	}
+	for _, entry := range l.MaxStaleness {
+		edge, bound, named := strings.Cut(entry, "=")
+		if !named {
+			edge = experiment.AllEdges
+			bound = entry
+		}
+		if err := l.bounds.Set(edge, bound); err != nil {
+			return fmt.Errorf("--max-staleness: %w", err)
+		}
+	}
 	return nil
 }
 
-// settings returns the cluster's settings.
-func (l *layout) settings() *adminv1.Settings {
-	s := clients.TemporaryClusterSettings()
-	if l.DNSProfile != "" {
-		s = &adminv1.Settings{DnsProfile: &l.DNSProfile}
+// overrides returns what the flags state about the cluster.
+func (l *layout) overrides() experiment.Cluster {
+	c := experiment.Cluster{DNSProfile: l.DNSProfile, MaxStaleness: l.bounds}
+	if l.Nodes != experiment.DefaultNodes || slices.Contains(l.typed, "nodes") {
+		c.Nodes = l.Nodes
 	}
-	s.DnsSpeed = l.DNSSpeed
-	return s
+	if l.Edges != experiment.DefaultEdges || slices.Contains(l.typed, "edges") {
+		c.Edges = l.Edges
+	}
+	if l.DNSSpeed != nil {
+		c.DNSSpeed = *l.DNSSpeed
+	}
+	return c
 }
 
-// layoutFlags returns the flags that differ from the defaults.
+// newCluster describes the temporary or simulated cluster for an experiment.
+func (l *layout) newCluster(e *experiment.Experiment) (experiment.Cluster, error) {
+	c := e.ClusterWith(l.overrides())
+	return c, l.bounds.CheckEdges(c.Edges)
+}
+
+// runningCluster describes the cluster of --dir. It returns an error if the experiment or a flag asks for another one.
+func (c *onCluster) runningCluster(ctx context.Context, e *experiment.Experiment) (experiment.Cluster, error) {
+	actual, err := chaos.DescribeCluster(ctx, c.Dir)
+	if err != nil {
+		return actual, err
+	}
+	wanted := c.overrides()
+	// Generated faults suit any cluster.
+	if !c.drawn {
+		wanted = wanted.Or(e.Cluster)
+	}
+	if unmet := wanted.Unmet(actual); unmet != "" {
+		return actual, fmt.Errorf("the run asks for %s, but the cluster in %s has %v; "+
+			"without --dir and POSTERN_CLUSTER_DIR, the run starts the cluster that it needs", unmet, c.Dir, actual)
+	}
+	return actual, nil
+}
+
+// layoutFlags returns the flags that override an experiment's cluster.
 func (l *layout) layoutFlags() (f flags) {
-	if l.Nodes != 3 {
+	given := l.overrides()
+	if given.Nodes != 0 {
 		f = append(f, "--nodes", strconv.Itoa(l.Nodes))
 	}
-	if l.Edges != 2 {
+	if given.Edges != 0 {
 		f = append(f, "--edges", strconv.Itoa(l.Edges))
 	}
 	if l.DNSProfile != "" {
@@ -59,6 +127,9 @@ func (l *layout) layoutFlags() (f flags) {
 	}
 	if l.DNSSpeed != nil {
 		f = append(f, "--dns-speed", fmt.Sprint(*l.DNSSpeed))
+	}
+	if l.bounds != nil {
+		f = append(f, "--max-staleness", strings.Join(l.MaxStaleness, ","))
 	}
 	return f
 }

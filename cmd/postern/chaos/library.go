@@ -44,12 +44,11 @@ type listCmd struct{}
 
 // Help is shown by `postern chaos list --help`.
 func (listCmd) Help() string {
-	return `The library is built into the binary. Run an experiment by its name: postern chaos run NAME. The JSON output also contains each
-experiment's description and its YAML source, which you can save and edit.
+	return `The library is built into the binary. Run an experiment by its name: postern chaos run NAME. To read or
+edit one, print it with postern chaos show NAME. The JSON output also contains each description and YAML source.
 
-Examples:
-  postern chaos list
-  postern chaos list -o json | jq -r '.experiments[] | select(.name == "pause").source' > mine.yaml`
+Example:
+  postern chaos list`
 }
 
 // libraryEntry describes one experiment in the output of chaos list.
@@ -77,5 +76,30 @@ func (listCmd) Run(g *cli.Globals) error {
 		return nil
 	}
 	cli.Table(g.Stdout, rows)
+	return nil
+}
+
+type showCmd struct {
+	Name string `arg:"" help:"Name of a built-in experiment (see postern chaos list)."`
+}
+
+// Help is shown by `postern chaos show --help`.
+func (showCmd) Help() string {
+	return `Prints the experiment's YAML source. Save it, edit it, and run it with postern chaos run FILE.
+
+Example:
+  postern chaos show no-control-plane > mine.yaml`
+}
+
+func (c *showCmd) Run(g *cli.Globals) error {
+	text, found := experiments.Read(c.Name)
+	if !found {
+		return cli.Usagef("no built-in experiment is named %q. The library contains: %s", c.Name, strings.Join(experiments.Names(), ", "))
+	}
+	if g.Output == "json" {
+		cli.JSON(g.Stdout, map[string]string{"name": c.Name, "source": string(text)})
+		return nil
+	}
+	cli.Fprintf(g.Stdout, "%s", cli.Lines(text))
 	return nil
 }

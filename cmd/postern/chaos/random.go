@@ -134,19 +134,22 @@ func (c *pairsCmd) Run(ctx context.Context, g *cli.Globals) error {
 // exit code as an error. again is the command that repeats the run.
 func (c *onCluster) all(ctx context.Context, g *cli.Globals, name string, texts [][]byte, again string) error {
 	c.drawn = true
-	dir, end, err := c.cluster(ctx, g)
+	var parsed []*experiment.Experiment
+	for _, text := range texts {
+		e, mistakes := experiment.Parse(text)
+		if len(mistakes) > 0 {
+			return mistakes[0]
+		}
+		parsed = append(parsed, e)
+	}
+	dir, end, err := c.cluster(ctx, g, parsed[0])
 	if err != nil {
 		return err
 	}
 	var statuses []evidence.Status
-	for _, text := range texts {
-		e, mistakes := experiment.Parse(text)
-		if len(mistakes) > 0 {
-			err = mistakes[0]
-			break
-		}
+	for i, e := range parsed {
 		var status evidence.Status
-		status, err = c.one(ctx, g, dir, name, e, text, nil, again+c.layoutFlags().String())
+		status, err = c.one(ctx, g, dir, name, e, texts[i], nil, again+c.layoutFlags().String())
 		if err != nil {
 			break
 		}

@@ -37,6 +37,8 @@ type onCluster struct {
 	// drawn is true if the faults were chosen at random. The target of such a fault may already have been
 	// killed or paused by another fault.
 	drawn bool
+	// actual describes the cluster of real processes, once the method cluster has returned.
+	actual experiment.Cluster
 }
 
 // Validate is called by kong.
@@ -63,14 +65,15 @@ func (c *onCluster) rate(usual float64) float64 {
 
 // cluster returns the directory of the cluster to test, and a function that stops the cluster if it is
 // temporary.
-func (c *onCluster) cluster(ctx context.Context, g *cli.Globals) (dir string, end func() error, err error) {
+func (c *onCluster) cluster(ctx context.Context, g *cli.Globals, e *experiment.Experiment) (dir string, end func() error, err error) {
 	// Catch SIGPIPE, so that the faults are still cleaned up if the reader of the output exits.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	if c.Dir != "" {
-		if given := c.layoutFlags(); len(given) > 0 {
-			return "", nil, fmt.Errorf("%s describes a temporary cluster, but the experiment runs on the cluster in %s", given[0], c.Dir)
-		}
-		return c.Dir, func() error { return nil }, nil
+		c.actual, err = c.runningCluster(ctx, e)
+		return c.Dir, func() error { return nil }, err
+	}
+	if c.actual, err = c.newCluster(e); err != nil {
+		return "", nil, err
 	}
 	binary, err := os.Executable()
 	if err != nil {
@@ -84,10 +87,10 @@ func (c *onCluster) cluster(ctx context.Context, g *cli.Globals) (dir string, en
 	}
 	dir = filepath.Join(own.Path, "cluster")
 	if g.Output != "json" {
-		cli.Fprintf(g.Stderr, "starting a cluster of %s, %s and a DNS server\n", cli.Counted(c.Nodes, "node"), cli.Counted(c.Edges, "edge"))
+		cli.Fprintf(g.Stderr, "starting a cluster of %s, %s and a DNS server\n",
+			cli.Counted(c.actual.Nodes, "node"), cli.Counted(c.actual.Edges, "edge"))
 	}
-	stop, err := chaos.StartTemporaryCluster(ctx, binary, dir,
-		processes.Layout{Nodes: c.Nodes, Edges: c.Edges, Settings: c.settings()}, nil)
+	stop, err := chaos.StartTemporaryCluster(ctx, binary, dir, chaos.LayoutOf(c.actual), nil)
 	if err != nil {
 		return "", nil, errors.Join(err, own.Remove())
 	}
@@ -121,6 +124,7 @@ clients failed and no "errors" probe tolerates that. Your requests count only if
 An experiment that cuts the leader off for 20 seconds:
 
   title: The shop survives a lost leader
+  extensions: [{name: postern, cluster: {nodes: 5}}]
   steady-state-hypothesis:
     title: Orders are answered
     probes:
@@ -185,7 +189,7 @@ func (c *runCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if e.Client != nil {
 		return c.runOnApplication(ctx, g, name, text, chaos.Config{Experiment: e, Variables: variables, Accept: c.Accept, Command: command})
 	}
-	dir, end, err := c.cluster(ctx, g)
+	dir, end, err := c.cluster(ctx, g, e)
 	if err != nil {
 		return err
 	}
@@ -220,6 +224,9 @@ func (c *onCluster) one(
 	if err != nil {
 		return evidence.Missing, err
 	}
+	if text, err = e.TextOn(c.actual, text); err != nil {
+		return evidence.Missing, err
+	}
 	shown := newLive(g)
 	defer shown.end()
 	if _, state, err := processes.Load(dir); err == nil {
@@ -238,7 +245,7 @@ func (c *onCluster) one(
 		Out:        out,
 		Rate:       c.rate(usualRate),
 		Seed:       c.Seed,
-		Judged:     verdict.Config{Drawn: c.drawn},
+		Judged:     verdict.Config{Drawn: c.drawn, Cluster: &c.actual},
 		Accept:     c.Accept,
 		Replay:     c.Dir == "", Command: again, Watch: shown.step, Begun: begun, Judging: judging, Now: shown.show,
 	})
@@ -251,6 +258,7 @@ func (c *onCluster) one(
 
 // tell prints the results of a run.
 func (c *onCluster) tell(g *cli.Globals, e *experiment.Experiment, result *chaos.Result, out string) error {
+	cli.WarnOfUnusedAccepts(g, c.Accept, result.Outcome.Evidence)
 	page := filepath.Join(out, chaos.ReportFile)
 	if c.JUnit != "" {
 		if err := writeJUnit(c.JUnit, e.Title, result); err != nil {
@@ -300,8 +308,16 @@ func (c *onCluster) tell(g *cli.Globals, e *experiment.Experiment, result *chaos
 		printStaleness(g.Stdout, result.Staleness)
 	}
 	cli.Fprintln(g.Stdout)
-	cli.PrintFindings(g.Stdout, result.Outcome.Evidence)
+	// The outcome's sentence says what went wrong, so the requirements that it explains are left out.
+	rest := result.Outcome.Evidence
+	rest.Requirements = slices.DeleteFunc(slices.Clone(rest.Requirements), func(r *evidence.Requirement) bool {
+		return r.Status != evidence.Observed && r.Detail != ""
+	})
+	cli.PrintFindings(g.Stdout, rest)
 	cli.Fprintf(g.Stdout, "%s. %s\n", result.Outcome.Headline, result.Outcome.Sentence)
+	if cluster := result.Outcome.Cluster; cluster != nil {
+		cli.Fprintf(g.Stdout, "The cluster had %v.\n", cluster)
+	}
 	for _, warning := range result.Outcome.Warnings {
 		cli.Fprintln(g.Stdout, warning)
 	}

@@ -81,18 +81,26 @@ func (d drawn) parse(seed uint64) (*experiment.Experiment, error) {
 func (c *onCluster) simulate(ctx context.Context, g *cli.Globals, s simulated, d drawn) error {
 	// Simulations allocate much but retain little, so collect garbage less often.
 	debug.SetGCPercent(400)
+	e, err := d.parse(c.Seed)
+	if err != nil {
+		return err
+	}
+	cluster, err := c.newCluster(e)
+	if err != nil {
+		return err
+	}
 	cfg := sim.Config{
 		Variables: d.vars,
 		Judged:    verdict.Config{Drawn: c.drawn},
-		Nodes:     c.Nodes,
-		Edges:     c.Edges,
-		Settings:  c.settings(),
+		Cluster:   cluster,
 		Rate:      c.rate(sim.DefaultRate),
 	}
 	if s.Seeds > 1 {
+		// A simulation raises no doubts.
+		cli.WarnOfUnusedAccepts(g, c.Accept, evidence.Result{})
 		return search(ctx, g, sim.Search{Config: cfg, First: c.Seed, Seeds: s.Seeds, Experiment: d.parse}, d.again)
 	}
-	e, err := d.parse(c.Seed)
+	text, err := e.TextOn(cluster, d.text(c.Seed))
 	if err != nil {
 		return err
 	}
@@ -103,7 +111,7 @@ func (c *onCluster) simulate(ctx context.Context, g *cli.Globals, s simulated, d
 	cfg.Experiment, cfg.Seed = e, c.Seed
 	result, err := sim.RunAndWriteResults(ctx, cfg, out, d.again(c.Seed))
 	if err == nil {
-		err = slices.Concat(c.again, c.simulationFlags(cfg.Rate), flags{"--seed", fmt.Sprint(c.Seed)}).keep(out, d.text(c.Seed))
+		err = slices.Concat(c.again, c.simulationFlags(cfg.Rate), flags{"--seed", fmt.Sprint(c.Seed)}).keep(out, text)
 	}
 	if err != nil {
 		return err
@@ -140,7 +148,9 @@ func search(ctx context.Context, g *cli.Globals, s sim.Search, again func(seed u
 	took := time.Since(began)
 	result := found.Evidence(s.Seeds)
 	if g.Output == "json" {
-		cli.JSON(g.Stdout, searched(found, result, took, again))
+		summary := searched(found, result, took, again)
+		summary["cluster"] = s.Config.Cluster
+		cli.JSON(g.Stdout, summary)
 		return cli.ExitCodeOf(result)
 	}
 	rows := [][]string{{"GUARANTEE", "HELD", "VIOLATED", "NOT EXERCISED", ""}}
@@ -166,6 +176,7 @@ func search(ctx context.Context, g *cli.Globals, s sim.Search, again func(seed u
 	cli.Fprintf(g.Stdout, "\n%s, %s simulated in %s, %s of it quiet and skipped\n",
 		cli.Counted(found.Seeds, "seed"), found.Lasted.Round(time.Second), took.Round(100*time.Millisecond),
 		found.Skipped.Round(time.Second))
+	cli.Fprintf(g.Stdout, "The cluster had %v.\n", s.Config.Cluster)
 	for _, f := range found.Failed[:min(len(found.Failed), 10)] {
 		cli.Fprintf(g.Stdout, "\nseed %d: %s\n  %s\n", f.Seed, strings.Join(f.Why, "; "), again(f.Seed))
 	}
