@@ -39,13 +39,13 @@ func (switchValue) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
 }
 
 // durationValue parses a duration flag. It requires a unit, because a bare number would mean nanoseconds,
-// which no user intends.
+// which no user intends. The tag tiny:"" marks a flag whose usual values are far below a millisecond.
 func durationValue(ctx *kong.DecodeContext, target reflect.Value) error {
 	var text string
 	if err := ctx.Scan.PopValueInto("duration", &text); err != nil {
 		return err
 	}
-	d, err := parseDuration(text)
+	d, err := parseDuration(text, ctx.Value.Tag.Has("tiny"))
 	if err != nil {
 		return err
 	}
@@ -66,12 +66,17 @@ func percentValue(ctx *kong.DecodeContext, target reflect.Value) error {
 	return numbers.Decode(ctx.WithScanner(kong.ScanFromTokens(token)), target)
 }
 
-func parseDuration(text string) (time.Duration, error) {
+func parseDuration(text string, isTiny bool) (time.Duration, error) {
 	d, err := time.ParseDuration(text)
+	isNumber := text != "" && strings.Trim(text, "0123456789.") == ""
 	switch {
 	case err == nil:
 		return d, nil
-	case text != "" && strings.Trim(text, "0123456789.") == "":
+	case isNumber && isTiny:
+		return 0, fmt.Errorf("%[1]q has no unit; write %[1]sns for nanoseconds or %[1]sus for microseconds", text)
+	case isTiny:
+		return 0, fmt.Errorf("%q is not a duration; write a number with a unit, such as 500ns or 2us", text)
+	case isNumber:
 		return 0, fmt.Errorf("%[1]q has no unit; write %[1]ss for seconds, %[1]sms for milliseconds or %[1]sm for minutes", text)
 	}
 	return 0, fmt.Errorf("%q is not a duration; write a number with a unit, such as 500ms, 30s, 5m or 24h", text)

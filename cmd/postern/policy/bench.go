@@ -32,7 +32,7 @@ type benchCmd struct {
 	Save           string         `once:"" help:"Write all runs to this file in Go's benchmark format, for --baseline and for benchstat; - is standard output." placeholder:"FILE"`
 	Baseline       string         `once:"" help:"Compare with the runs that --save wrote to this file." placeholder:"FILE"`
 	MaxSlowdown    *percent       `help:"Exit with 1 if a decision takes on average this many percent more CPU time than with the old policy or in the baseline." placeholder:"PERCENT"`
-	MaxTime        *time.Duration `help:"Exit with 1 if a decision takes on average more CPU time than this, such as 500ns." placeholder:"DURATION"`
+	MaxTime        *time.Duration `tiny:"" help:"Exit with 1 if a decision takes on average more CPU time than this, such as 500ns." placeholder:"DURATION"`
 	SVG            string         `once:"" name:"svg" help:"Also write a chart to this file." placeholder:"FILE"`
 	kindFlag
 	cli.Doubts
@@ -114,6 +114,7 @@ func (c *benchCmd) Run(ctx context.Context, g *cli.Globals) error {
 		output.Stdout = g.Stderr
 	}
 	report := benchmark.Judge(found)
+	cli.WarnOfUnusedAccepts(g, c.Accept, report.Evidence)
 	printSummaries(&output, benchmark.Summaries(), report)
 	return printReport(&output, report, benchmark.Summaries())
 }
