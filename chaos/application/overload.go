@@ -16,7 +16,7 @@ const (
 	// overloadStall is the time without a CPU from which this process counts as overloaded.
 	overloadStall = time.Second
 	// severeOverload is the multiple of the usual thresholds at which even health checks and DNS can be late.
-	severeOverload = 3
+	severeOverload = 5
 )
 
 // describeOverload returns a clause about a load that exceeds a multiple of the thresholds, or an empty string.
@@ -62,9 +62,11 @@ func (m *measurement) allowForOverload(r *Recovery, load machine.Load) {
 
 // faultExplainsFailures reports whether the client's last failed request can have taken a path that the fault has broken.
 func (m *measurement) faultExplainsFailures() bool {
-	if m.repairedSince.IsZero() || m.resolvedSince.IsZero() || m.current.brokenCall() != nil {
+	sent := m.requests.lastFailure.sent
+	precedes := func(repair time.Time) bool { return repair.IsZero() || sent.Before(repair) }
+	if precedes(m.repairedSince) || precedes(m.resolvedSince) || m.current.brokenCall() != nil {
 		return true
 	}
-	mayBeCached := m.persistent || m.clock.scale(m.requests.lastFailure.sent.Sub(m.resolvedSince)) < m.clientCache
+	mayBeCached := m.persistent || m.clock.scale(sent.Sub(m.resolvedSince)) < m.clientCache
 	return mayBeCached && m.current.movedAwayFrom(m.healthy)
 }

@@ -22,8 +22,8 @@ func TestOverloadWithdrawsOnlyFailuresThatItCanExplain(t *testing.T) {
 		"an overload":        {timesOut, machine.Load{Runnable: 6}, evidence.Missing},
 		"a stall":            {timesOut, machine.Load{Stall: 2 * time.Second}, evidence.Missing},
 		"a broken path":      {noFailover, machine.Load{Runnable: 6}, evidence.Failed},
-		"late health checks": {noFailover, machine.Load{Runnable: 20}, evidence.Missing},
-		"a survival":         {survives, machine.Load{Runnable: 20}, evidence.Observed},
+		"late health checks": {noFailover, machine.Load{Runnable: 30}, evidence.Missing},
+		"a survival":         {survives, machine.Load{Runnable: 30}, evidence.Observed},
 	} {
 		test.scenario.load = test.load
 		got := test.scenario.play()
