@@ -134,7 +134,7 @@ func (g *gapSearch) instance() {
 
 func (g *gapSearch) function() {
 	f := g.record.GetFunction()
-	g.add(mark.FunctionSandbox, "The function %s can exceed its MemorySize, write logs without permission, and import every package "+
+	g.add(mark.FunctionSandbox, "The function %s can exceed its storage, write logs without permission, and import every package "+
 		"on this machine. It runs on this machine's architecture and version of its language. "+
 		"During an update, it already runs the new code.", g.key.ID)
 	if runtime := f.GetConfiguration().GetRuntime(); validity.IsDeprecatedRuntime(runtime) {

@@ -54,7 +54,8 @@ var Descriptions = map[Kind]string{
 	FunctionResource: "A function has called the `--other-services` server, and Postern [could not check the call's " +
 		"resource](lambda.md#a-functions-own-calls).",
 	FunctionRoute: "A function's route to a VPN gateway is assumed to lead to the internet.",
-	FunctionSandbox: "A function that exceeds its `MemorySize` or `EphemeralStorage` keeps running, and its output is logged " +
+	FunctionSandbox: "A function that exceeds its `EphemeralStorage` keeps running, and `MemorySize` " +
+		"is enforced only with `--strict` on Linux. Its output is logged " +
 		"even if its role may not write logs. It can import [every package on the machine](lambda.md#runtimes), " +
 		"and runs on the machine's architecture. An invocation during an update runs the new code, where AWS runs the old code.",
 	HealthCheckTarget: "A [health check](health-checks.md) monitors an endpoint or a metric that Postern does not simulate.",
