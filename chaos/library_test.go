@@ -53,7 +53,8 @@ func perform(ctx context.Context, file, results string) (x exercise) {
 	ctx, cancel := context.WithTimeout(ctx, ranFor)
 	defer cancel()
 	out := filepath.Join(results, x.name)
-	args := []string{"chaos", "run", file, "--out", out}
+	// With a bound at one edge, each experiment also exercises guarantee 8.
+	args := []string{"chaos", "run", file, "--out", out, "--max-staleness", "edge2=2s"}
 	if *seed != 0 {
 		args = append(args, "--sim", "--seed", fmt.Sprint(*seed))
 	}
