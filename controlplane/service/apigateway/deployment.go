@@ -258,13 +258,3 @@ func (s *server) UpdateDeployment(ctx context.Context, req *apigatewayv1.UpdateD
 var deploymentPatch = classicTable([]patchRow[*apigatewayv1.Deployment]{
 	{"/description", opsReplace, setString(func(d *apigatewayv1.Deployment) **string { return &d.Description })},
 })
-
-// EditedSince reports whether a new deployment of an API would differ from the deployment with an ID.
-func EditedSince(v *state.View, api *statev1.Record, deploymentID string) bool {
-	who := service.Caller{Account: api.GetKey().GetAccount(), Region: api.GetKey().GetRegion()}
-	a := &restAPI{RestApi: api.GetRestApi(), record: api, view: v, who: who}
-	deployed := a.child(statev1.Type_TYPE_DEPLOYMENT, deploymentID).GetDeployment()
-	current := a.content()
-	current.Deployment = deployed.GetDeployment()
-	return !proto.Equal(current, deployed)
-}

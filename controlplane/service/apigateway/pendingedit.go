@@ -40,14 +40,13 @@ func PendingEdits(v *state.View, who service.Caller) (edits []PendingEdit, uncom
 			continue
 		}
 		compared++
-		changes, err := Undeployed(v, who, c.api, c.stage)
+		a, err := findAPI(v, who, c.api, nil)
 		if err != nil {
 			return nil, 0, err
 		}
-		saved := v.Get(who.Key(statev1.Type_TYPE_REST_API, c.api)).GetRestApi()
-		served := v.Get(childKey(who, statev1.Type_TYPE_DEPLOYMENT, c.api, c.deployment)).GetDeployment().GetRestApi()
-		if !equalJSON(saved.GetPolicy(), served.GetPolicy()) {
-			changes = append([]string{"resource policy has changed"}, changes...)
+		changes, err := a.changesWithPolicySince(c.deployment)
+		if err != nil {
+			return nil, 0, err
 		}
 		if len(changes) > 0 {
 			edits = append(edits, PendingEdit{API: c.api, Stage: c.stage, Changes: changes})

@@ -23,7 +23,30 @@ func Undeployed(v *state.View, who service.Caller, apiID, stageName string) ([]s
 	if stage == nil {
 		return nil, errNoStage()
 	}
-	served := withNamesForIDs(a.child(statev1.Type_TYPE_DEPLOYMENT, stage.GetDeploymentId()).GetDeployment())
+	return a.changesSince(stage.GetDeploymentId())
+}
+
+// EditedSince reports whether an API has changes that need a deployment, and that the deployment with an ID lacks.
+func EditedSince(v *state.View, api *statev1.Record, deploymentID string) bool {
+	who := service.Caller{Account: api.GetKey().GetAccount(), Region: api.GetKey().GetRegion()}
+	a := &restAPI{RestApi: api.GetRestApi(), record: api, view: v, who: who}
+	changes, err := a.changesWithPolicySince(deploymentID)
+	return err != nil || len(changes) > 0
+}
+
+// changesWithPolicySince is like changesSince, but includes a change of the resource policy.
+func (a *restAPI) changesWithPolicySince(deploymentID string) ([]string, error) {
+	changes, err := a.changesSince(deploymentID)
+	served := a.child(statev1.Type_TYPE_DEPLOYMENT, deploymentID).GetDeployment().GetRestApi()
+	if !equalJSON(a.GetPolicy(), served.GetPolicy()) {
+		changes = append([]string{"resource policy has changed"}, changes...)
+	}
+	return changes, err
+}
+
+// changesSince lists the changes that need a deployment and that a deployment lacks, except for the resource policy.
+func (a *restAPI) changesSince(deploymentID string) ([]string, error) {
+	served := withNamesForIDs(a.child(statev1.Type_TYPE_DEPLOYMENT, deploymentID).GetDeployment())
 	saved := withNamesForIDs(a.content())
 	if old := served.GetRestApi(); old != nil {
 		// Copy these fields from the deployed version, so that they are not reported as differences. They
