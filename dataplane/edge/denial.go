@@ -37,8 +37,8 @@ type denial struct {
 	time    time.Time
 	version uint64
 	verdict verdict
-	// isHealthCheck is set if a load balancer or Route 53 has sent the request.
-	isHealthCheck bool
+	// isProbe is set for a health check, and for a request that one of Postern's measurements has sent.
+	isProbe bool
 
 	requestID, host, method, path string
 	// account is the account that owns the API.
@@ -85,7 +85,8 @@ func newDenial(id string, q *request, r *http.Request, v verdict) *denial {
 		}
 		return strings.Clone(value)
 	}
-	d.isHealthCheck = requestfeed.IsHealthCheck(r.UserAgent())
+	agent := r.UserAgent()
+	d.isProbe = q.out.reporter != nil || requestfeed.IsHealthCheck(agent) || strings.HasPrefix(agent, requestfeed.LoadAgent)
 	d.host = keep("host", r.Host, maxStoredHost)
 	d.method = keep("method", r.Method, maxStoredMethod)
 	d.path = keep("path", r.URL.EscapedPath(), maxStoredPath)
@@ -211,11 +212,21 @@ func newDenialRing(capacity int) *denialRing {
 	return &denialRing{slots: make([]atomic.Pointer[denial], capacity)}
 }
 
+// maxSparedDenials is how many denials of users in a row a probe skips before it overwrites one.
+const maxSparedDenials = 32
+
+// add stores a denial in place of the oldest. Probes come by the thousand, so they prefer to replace other probes.
 func (d *denialRing) add(n *denial) {
 	if len(d.slots) == 0 {
 		return
 	}
-	d.slots[(d.next.Add(1)-1)%uint64(len(d.slots))].Store(n)
+	for spared := 0; ; spared++ {
+		slot := &d.slots[(d.next.Add(1)-1)%uint64(len(d.slots))]
+		if old := slot.Load(); !n.isProbe || old == nil || old.isProbe || spared == maxSparedDenials {
+			slot.Store(n)
+			return
+		}
+	}
 }
 
 // find returns the denial with the given ID, or nil if the buffer does not contain it.
@@ -241,7 +252,7 @@ func (d *denialRing) latest(q *edgev1.DecisionQuery) []*denial {
 }
 
 func (d *denial) matchesQuery(q *edgev1.DecisionQuery) bool {
-	if d.isHealthCheck && q.GetWithoutHealthChecks() {
+	if d.isProbe && q.GetWithoutHealthChecks() {
 		return false
 	}
 	at := d.time.UnixNano()

@@ -300,3 +300,15 @@ func FuzzDenial(f *testing.F) {
 		}
 	})
 }
+
+func TestProbesDoNotBuryDenials(t *testing.T) {
+	ring := newDenialRing(8)
+	ring.add(&denial{id: "user"})
+	for range 100 {
+		ring.add(&denial{id: "probe", isProbe: true})
+	}
+	found := ring.latest(&edgev1.DecisionQuery{Limit: 6, WithoutHealthChecks: true})
+	if len(found) != 1 || found[0].id != "user" || ring.find("probe") == nil {
+		t.Errorf("got %d denials, want only the user's, and a probe that can still be explained", len(found))
+	}
+}

@@ -34,8 +34,7 @@ func (e *Edge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		took := time.Since(began)
 		e.metrics.observeRequest(q.out.status, took)
 		class := q.finalStatuses().Class()
-		// An endpoint refuses health checks by design, which must not look like trouble.
-		if class != requestclass.Denied || !requestfeed.IsHealthCheck(r.UserAgent()) {
+		if class != requestclass.Denied || !q.expectsRefusal(r) {
 			e.traffic.count(q.api, q.time.Add(took), trafficColumnOf(class))
 		}
 		if ticket != nil {
@@ -188,3 +187,9 @@ func (w *responseRecorder) writeAndRecord(p []byte) (int, error) {
 
 // Unwrap returns the underlying ResponseWriter, so that http.ResponseController can reach it.
 func (w *responseRecorder) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+// expectsRefusal reports whether a request is refused by design, which must not look like trouble. That is true of health
+// checks, and of the requests without a stage with which Postern's measurements look for edges.
+func (q *request) expectsRefusal(r *http.Request) bool {
+	return requestfeed.IsHealthCheck(r.UserAgent()) || q.out.reporter != nil && r.URL.Path == "/" && q.method == nil
+}
