@@ -21,12 +21,13 @@ paths:
         requestTemplates: {application/json: '{"statusCode": 200}'}
         responses:
           default: {statusCode: "200", responseTemplates: {application/json: '[{"id": 1, "type": "cat"}]'}}
-    post: # the answer of the Lambda function "adopt": docs/guides/functions.md runs one
+    post: # a fixed answer too, until docs/guides/functions.md replaces it with a Lambda function
       responses: {"201": {description: adopted}}
       x-amazon-apigateway-integration:
-        type: aws_proxy
-        httpMethod: POST
-        uri: arn:aws:apigateway:${AWS::Region}:lambda:path/2015-03-31/functions/arn:aws:lambda:${AWS::Region}:${AWS::AccountId}:function:adopt/invocations
+        type: mock
+        requestTemplates: {application/json: '{"statusCode": 201}'}
+        responses:
+          default: {statusCode: "201", responseTemplates: {application/json: '{"adopted": true}'}}
   /signed:
     get: # for callers with an AWS signature only: docs/reference/identity.md makes one
       responses: {"200": {description: all pets}}

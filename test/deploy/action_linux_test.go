@@ -95,8 +95,7 @@ func TestAction(t *testing.T) {
 		if releases == "" {
 			continue
 		}
-		// The setup does not deploy the function behind POST /pets.
-		env = append(env, "FLAGS=--save access.yaml --accept unreachable-backend", "CHECK=bash -e setup.sh")
+		env = append(env, "FLAGS=--save access.yaml", "CHECK=bash -e setup.sh")
 		env = append(env, "RELEASES="+releases, "DIRECTORY="+dir)
 		run(t, env, "bash", "-e", "-c", action.Runs.Steps[0].Run)
 		if access, err := os.ReadFile(filepath.Join(dir, "access.yaml")); !strings.Contains(string(access), "vpc shop") {
