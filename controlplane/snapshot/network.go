@@ -84,7 +84,7 @@ func (b *Builder) updateVPCResource(v *state.View, r *statev1.Record) {
 		Region:        k.Region,
 		Cidrs:         facts.GetCidrs(),
 		LoopbackOctet: facts.GetLoopbackOctet(),
-		Network:       facts,
+		Network:       reach.FactsWithStandbyClients(v, r),
 		RoutedClients: b.legacyRoutedClients(v, facts),
 	}
 	for r := range v.List(statev1.Type_TYPE_SERVER, k.Account, k.Region, k.ID+"/") {

@@ -14,6 +14,8 @@ import (
 	"strings"
 
 	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/dnsprop/client"
@@ -149,6 +151,10 @@ func (c *execCmd) Run(ctx context.Context, g *cli.Globals) error {
 	}
 	where := vpcclient.Where{VPC: c.VPC, Subnet: c.Subnet, SecurityGroups: c.SecurityGroup, Routes: c.Route}
 	place, err := placer.Place(ctx, where)
+	if status.Code(err) == codes.Unavailable && (len(c.SecurityGroup) > 0 || c.VPC == "onprem") {
+		cli.Fprintln(g.Stderr, "postern: the first use of an onprem client or of a set of security groups needs a leader. "+
+			"A VPC without --security-group needs none.")
+	}
 	if err != nil {
 		return err
 	}

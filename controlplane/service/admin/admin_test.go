@@ -259,6 +259,11 @@ func TestEnsureClient(t *testing.T) {
 	client := func(req *adminv1.EnsureClientRequest) (*adminv1.EnsureClientResponse, error) {
 		return l.EnsureClient(l.Ctx(), req)
 	}
+	incoming, _ := metadata.FromIncomingContext(l.Ctx())
+	stale := metadata.NewIncomingContext(l.Ctx(), metadata.Join(incoming, metadata.Pairs("x-postern-consistency", "stale")))
+	if standby := ok(l.EnsureClient(stale, &adminv1.EnsureClientRequest{Vpc: vpc})); standby.GetAddress() != "10.7.1.3" {
+		t.Errorf("a stale call for the first client = %v, want the standby client", standby)
+	}
 	first := ok(client(&adminv1.EnsureClientRequest{Vpc: vpc}))
 	if first.GetAddress() != "10.7.1.4" || first.GetBindAddress() != "127.7.1.4" || first.GetResolver() != "127.7.0.2" {
 		t.Errorf("client in the VPC = %v", first)
@@ -267,8 +272,6 @@ func TestEnsureClient(t *testing.T) {
 	if second.GetNetworkInterfaceId() != first.GetNetworkInterfaceId() || second.GetIndex() < first.GetIndex() {
 		t.Errorf("the same client again = %v, want %v", second, first)
 	}
-	incoming, _ := metadata.FromIncomingContext(l.Ctx())
-	stale := metadata.NewIncomingContext(l.Ctx(), metadata.Join(incoming, metadata.Pairs("x-postern-consistency", "stale")))
 	if known := ok(l.EnsureClient(stale, &adminv1.EnsureClientRequest{Vpc: vpc})); known.GetNetworkInterfaceId() != first.GetNetworkInterfaceId() || known.GetBindAddress() != first.GetBindAddress() {
 		t.Errorf("a stale call for the same client = %v, want %v", known, first)
 	}

@@ -78,6 +78,9 @@ func (a *server) ensureInVPC(ctx context.Context, req *adminv1.EnsureClientReque
 			find = a.findFunctionClient
 		}
 		client, err = find(v, service.CallerOf(ctx), req.GetVpc(), req.GetSubnet(), req.GetSecurityGroups())
+		if err == nil && client.txn != nil && service.AllowsStaleRead(ctx) && !req.GetLambda() {
+			client = client.orStandby(v)
+		}
 		return client.txn, err
 	})
 	if err != nil {

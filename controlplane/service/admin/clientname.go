@@ -4,6 +4,7 @@ import (
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/model/ec2kind"
 	"github.com/posternhq/postern/controlplane/model/label"
+	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/ec2"
 	"github.com/posternhq/postern/controlplane/state"
@@ -19,6 +20,23 @@ type namedClient struct {
 	txn *statev1.Txn
 	// instance is the ID of the EC2 instance that the client was named by, or "".
 	instance string
+}
+
+// orStandby returns the standby client of the subnet, if that client has the same security groups. A standby client
+// needs no write, and its interface has no ID. See reach.StandbyAddress.
+func (c namedClient) orStandby(v *state.View) namedClient {
+	address, ok := reach.StandbyAddress(reach.VPCFacts(v, c.eni.GetVpcId()), c.eni.GetSubnetId())
+	groups := c.eni.GetGroups()
+	if !ok || len(groups) != 1 || groups[0].GetGroupId() != c.vpc.GetVpc().GetDefaultSecurityGroupId() {
+		return c
+	}
+	return namedClient{vpc: c.vpc, eni: &ec2v1.NetworkInterface{
+		VpcId:            c.eni.VpcId,
+		SubnetId:         c.eni.SubnetId,
+		AvailabilityZone: c.eni.AvailabilityZone,
+		Groups:           groups,
+		PrivateIpAddress: new(address.String()),
+	}}
 }
 
 // findClient resolves the name that `vpc exec` and `vpc why` take for a client. The name is the ID or the label

@@ -44,7 +44,7 @@ func (p *Placer) Place(ctx context.Context, w Where) (Placement, error) {
 	known := false
 	if status.Code(err) == codes.Unavailable {
 		// Without a leader, no new client can be registered, but nodes and edges still know the existing
-		// clients.
+		// clients, and a standby client with the default security group in each subnet.
 		if old, staleErr := p.Admin.EnsureClient(Stale(ctx), wanted); staleErr == nil {
 			answer = old
 			err = nil
