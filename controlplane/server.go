@@ -72,6 +72,7 @@ type Server struct {
 	// use it too.
 	serviceConfig service.Config
 	rpc           *rpc.Server
+	admin         adminv1.AdminServer
 	barrier       *publish.Barrier
 	publisher     *publish.Publisher
 	servers       *vpcserver.Servers
@@ -222,9 +223,10 @@ func (s *Server) registerServices() {
 		objects:      s.objects,
 		changeSem:    make(chan struct{}, 1),
 	}
-	adminv1.RegisterAdminServer(s.rpc, admin.New(admin.Config{
+	s.admin = admin.New(admin.Config{
 		Config:        cfg,
 		Membership:    group,
+		Term:          s.node.Term,
 		Identity:      s.describeCluster,
 		Places:        s.barrier,
 		Questions:     s.newClusterQuerier(),
@@ -241,7 +243,8 @@ func (s *Server) registerServices() {
 
 		AuthorizeServiceCall: s.relay.Authorize,
 		CheckNotDiscarded:    s.checkNotDiscarded,
-	}))
+	})
+	adminv1.RegisterAdminServer(s.rpc, s.admin)
 	clusterv1.RegisterPeerServer(s.rpc, peerServer{
 		PeerServer:    s.node.PeerServer(),
 		objectStore:   s.objects,
@@ -268,7 +271,7 @@ func (s *Server) Run(ctx context.Context) error {
 	for _, run := range []func(context.Context) error{
 		s.splitter.Run, s.node.Run, s.publisher.Run, s.runBarrierLeadershipLoop, s.monitorLeaderContact,
 		s.runUpkeepLoop, s.runDNSChangePruneLoop, s.runServerExpiryLoop, s.objects.Run, s.runStacks, s.runSealingLoop, s.runWarningLogLoop,
-		s.runOutageExpiryLoop, s.runPlaceExpiryLoop, s.runDrainingExpiryLoop,
+		s.runOutageExpiryLoop, s.runPlaceExpiryLoop, s.runDrainingExpiryLoop, s.runLastKnownLoop,
 	} {
 		g.Go(func() error { return run(inner) })
 	}

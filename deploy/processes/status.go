@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/deploy/setup"
+	"github.com/posternhq/postern/internal/display/condition"
 	"github.com/posternhq/postern/internal/fault"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
@@ -26,6 +27,46 @@ type Status struct {
 	Addresses setup.Addresses `json:"addresses"`
 	// Experiment is the title of the running experiment.
 	Experiment string `json:"experiment,omitempty"`
+	// Condition is the interpretation that people are shown. A supervisor of an older release sends none.
+	Condition *condition.Cluster `json:"condition,omitempty"`
+}
+
+// Describe returns the cluster's condition, whose members begin with s.Members.
+func (s Status) Describe() condition.Cluster {
+	if s.Condition != nil {
+		return *s.Condition
+	}
+	reported := condition.Cluster{Leader: s.Leader, Version: s.Version}
+	for _, m := range s.Members {
+		reported.Members = append(reported.Members, condition.Member{
+			Name:     m.Name,
+			Role:     m.Role,
+			State:    condition.Ready,
+			Reason:   m.Reason,
+			Version:  condition.Version{Number: m.Version, IsCurrent: m.Version > 0},
+			Upstream: m.Server,
+		})
+	}
+	return s.correct(reported)
+}
+
+// correct adds the states of the processes and the active faults to the condition that a node has reported.
+func (s Status) correct(reported condition.Cluster) condition.Cluster {
+	var processes []condition.Process
+	for _, m := range s.Members {
+		processes = append(processes, condition.Process{
+			Name:   m.Name,
+			Role:   m.Role,
+			State:  condition.State(m.State),
+			Ready:  m.Ready,
+			Reason: m.Reason,
+		})
+	}
+	var faults []fault.Fault
+	for _, held := range s.Faults {
+		faults = append(faults, held.Fault)
+	}
+	return reported.Supervised(processes, faults)
 }
 
 // MemberStatus is a member as it is now.
@@ -100,11 +141,12 @@ func (s *Supervisor) Status(ctx context.Context) Status {
 	for i := range out.Members {
 		out.Members[i].fillFromCluster(cluster)
 	}
+	out.Condition = new(out.correct(condition.Of(cluster)))
 	return out
 }
 
 // fetchClusterStatus returns the cluster's status from the best-informed node: a node that names a working leader, or
-// else the first node that responds. It returns nil if no node responds.
+// else the node that reaches the most voters. It returns nil if no node responds.
 func (s *Supervisor) fetchClusterStatus(ctx context.Context) *adminv1.StatusResponse {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
@@ -130,14 +172,25 @@ func (s *Supervisor) fetchClusterStatus(ctx context.Context) *adminv1.StatusResp
 			// The leader that this node names has exited or is paused, which the node has not noticed yet.
 			answer.Leader = ""
 		}
-		if answer.GetLeader() != "" {
-			return answer
-		}
-		if best == nil {
+		if best == nil || isBetterInformed(answer, best) {
 			best = answer
 		}
+		if condition.KnowsPlaces(best) {
+			break
+		}
+	}
+	if best != nil {
+		s.lastKnown.Complete(best, time.Now())
 	}
 	return best
+}
+
+// isBetterInformed compares the statuses of two nodes. b does not come from a leader.
+func isBetterInformed(a, b *adminv1.StatusResponse) bool {
+	if a.GetLeader() != "" || b.GetLeader() != "" {
+		return a.GetLeader() != ""
+	}
+	return condition.Of(a).Quorum.Reachable > condition.Of(b).Quorum.Reachable
 }
 
 // fillStatus asks a process whether it is ready.

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/posternhq/postern/deploy/setup"
+	"github.com/posternhq/postern/internal/display/condition"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/file/durable"
 	"github.com/posternhq/postern/internal/file/lockfile"
@@ -51,6 +52,8 @@ type Supervisor struct {
 	unlock   func() error
 	balancer *apiBalancer
 	faults   *Faults
+	// lastKnown stores the versions of the members across the deaths of nodes.
+	lastKnown condition.Memory
 	// functions is the URL of the runner for deployed functions, or empty if there is none.
 	functions string
 	// experiments has the experiment that runs on the cluster.

@@ -2,13 +2,13 @@ package admin
 
 import (
 	"context"
-	"strconv"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/display/condition"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -33,13 +33,14 @@ func (c *placesListCmd) Run(ctx context.Context, g *cli.Globals) error {
 	}
 	rows := [][]string{{"PLACE", "KIND", "AZ", "ADDRESS", "VERSION", "STATE", "REASON"}}
 	for _, p := range s.GetPlaces() {
+		known := condition.OfPlace(s, p)
 		rows = append(rows, []string{
 			p.GetId(),
 			p.GetKind(),
 			p.GetAz(),
 			p.GetAddress(),
-			strconv.FormatUint(p.GetVersion(), 10),
-			p.GetState(),
+			known.Version.String(),
+			string(known.State),
 			p.GetReason(),
 		})
 	}

@@ -3,16 +3,14 @@ package admin
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/url"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/internal/display/condition"
 	"github.com/posternhq/postern/internal/display/progress"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/netx/localhost"
@@ -33,8 +31,8 @@ Faults of name servers are listed in the
 syntax of postern fault add, and postern fault list shows how long they last. Under postern cluster, fault list shows
 only the faults that the supervisor has set; postern fault clear ends all faults.
 
-STATE is ready, starting, unreachable, nacked or degraded. A nacked place rejected some resources, which are listed
-with the reasons. A degraded place serves requests but has another problem, such as a cache that it cannot write.
+STATE is ready, starting, unreachable, unknown, nacked or degraded. A nacked place rejected some resources, which are
+listed with the reasons. A degraded place serves requests but has another problem, such as a cache that it cannot write.
 REASON also says why a place is behind, for example because a DNS change was lost. Suggested fixes follow the table.
 If a node refuses a process, REASON says why. A refused process without a place is listed for ten minutes.
 
@@ -42,7 +40,8 @@ PROBLEM appears if a node's disk rejects writes, its state has diverged from the
 objects or functions. postern doctor suggests a fix.
 
 If there is no leader, the exit code is 1, and the command shows what the responding node knows: the nodes and their
-addresses, which nodes are reachable, and its own version.
+addresses, which nodes are reachable, and its own version. The places keep serving, but their state is unknown.
+An unknown version is followed by the last known version and its age.
 
 Examples:
   postern status
@@ -62,7 +61,21 @@ type nodeJSON struct {
 	// MissingContent counts the content files of which the node has no intact copy.
 	MissingContent uint32 `json:"missing_content,omitempty"`
 	// Divergence describes how the node's state differs from the leader's.
-	Divergence string `json:"divergence,omitempty"`
+	Divergence string         `json:"divergence,omitempty"`
+	LastKnown  *lastKnownJSON `json:"last_known,omitempty"`
+}
+
+// lastKnownJSON is the last known version of a node or a place whose version is unknown.
+type lastKnownJSON struct {
+	Version uint64 `json:"version"`
+	AgeMs   int64  `json:"age_ms"`
+}
+
+func lastKnownOf(last *adminv1.LastKnown) *lastKnownJSON {
+	if last == nil {
+		return nil
+	}
+	return &lastKnownJSON{last.GetVersion(), last.GetAgeMs()}
 }
 
 type placeJSON struct {
@@ -79,11 +92,13 @@ type placeJSON struct {
 	// Rejections lists the resources whose newest version this place (an edge, name server or resolver)
 	// could not apply.
 	Rejections []cli.Rejection `json:"rejections,omitempty"`
+	LastKnown  *lastKnownJSON  `json:"last_known,omitempty"`
 }
 
 type statusJSON struct {
 	Index  uint64        `json:"index"`
 	Leader string        `json:"leader"`
+	Term   uint64        `json:"term,omitempty"`
 	Nodes  []nodeJSON    `json:"nodes"`
 	Places []placeJSON   `json:"places"`
 	DNS    dnsStatusJSON `json:"dns"`
@@ -142,6 +157,7 @@ func nodesJSON(nodes []*adminv1.Node) []nodeJSON {
 			Problem:        n.GetProblem(),
 			MissingContent: n.GetMissingContent(),
 			Divergence:     n.GetDivergence(),
+			LastKnown:      lastKnownOf(n.GetLastKnown()),
 		})
 	}
 	return out
@@ -164,6 +180,7 @@ func placesJSON(places []*adminv1.Place) []placeJSON {
 			Reason:      p.GetReason(),
 			LastContact: contact,
 			Rejections:  cli.Rejections(p.GetRejections()),
+			LastKnown:   lastKnownOf(p.GetLastKnown()),
 		})
 	}
 	return out
@@ -192,13 +209,13 @@ func (c *Status) Run(ctx context.Context, g *cli.Globals) error {
 	}
 	var soon []cli.Held
 	var obstacles cli.Obstacles
-	if s.GetLeader() != "" {
+	if condition.KnowsPlaces(s) {
 		soon = cli.EndingSoon(ctx, client)
 		obstacles = cli.Explain(ctx, client, s, s.GetPlaces(), s.GetIndex())
 	}
 	c.print(g, s, c.translated(ctx, client, s), soon, obstacles)
 	if s.GetLeader() == "" {
-		return noLeader(s.GetNodes())
+		return fmt.Errorf("no leader: %s", condition.Of(s).Quorum)
 	}
 	return nil
 }
@@ -216,25 +233,6 @@ func (c *Status) translated(ctx context.Context, client adminv1.AdminClient, s *
 	}
 	answer, err := client.GetSettings(ctx, &adminv1.GetSettingsRequest{})
 	return err == nil && answer.GetSettings().GetAddresses() != "as-is"
-}
-
-// noLeader returns an error that says how many nodes can be reached, and how many
-// an election needs.
-func noLeader(nodes []*adminv1.Node) error {
-	voters, reachable := 0, 0
-	for _, n := range nodes {
-		if n.GetRole() == "nonvoter" {
-			continue
-		}
-		voters++
-		if n.GetReachable() {
-			reachable++
-		}
-	}
-	if voters == 0 {
-		return errors.New("no leader: the node is not a member of a cluster yet")
-	}
-	return fmt.Errorf("no leader: %d of %s can be reached, and an election needs %d", reachable, cli.Counted(voters, "voter"), voters/2+1)
 }
 
 // restoredAt returns the time of the cluster's restore, or "" if the cluster was not restored.
@@ -258,7 +256,7 @@ func clusterLabel(s *adminv1.StatusResponse) string {
 
 func statusOf(s *adminv1.StatusResponse) statusJSON {
 	return statusJSON{
-		ClusterID: s.GetClusterId(), RestoredAt: restoredAt(s),
+		ClusterID: s.GetClusterId(), RestoredAt: restoredAt(s), Term: s.GetTerm(),
 		Index: s.GetIndex(), Leader: s.GetLeader(), Nodes: nodesJSON(s.GetNodes()), Places: placesJSON(s.GetPlaces()),
 		DNS: dnsStatusJSON{
 			cli.DNSClock{
@@ -300,12 +298,8 @@ func (c *Status) print(g *cli.Globals, s *adminv1.StatusResponse, translated boo
 		cli.JSON(g.Stdout, out)
 		return
 	}
-	leader := s.GetLeader()
-	if leader == "" {
-		leader = "none"
-	}
-	cli.Fprintf(g.Stdout, "version %d   leader %s   dns profile %s, speed %g%s\n",
-		s.GetIndex(), leader, s.GetDns().GetProfile(), s.GetDns().GetSpeed(), clusterLabel(s))
+	cli.Fprintf(g.Stdout, "version %d   %s   dns profile %s, speed %g%s\n",
+		s.GetIndex(), condition.Of(s).Leadership(), s.GetDns().GetProfile(), s.GetDns().GetSpeed(), clusterLabel(s))
 	if translated {
 		cli.Fprintf(g.Stdout, "addresses in VPCs: %s\n", cli.VPCAddresses())
 	}
@@ -324,20 +318,15 @@ func (c *Status) print(g *cli.Globals, s *adminv1.StatusResponse, translated boo
 		if len(p.GetRejections()) > cli.ReasonsShown {
 			rejections = append(rejections, p.GetRejections()...)
 		}
-		lag := "-"
-		if p.GetVersion() == 0 {
-			lag = "unknown"
-		} else if p.GetVersion() < s.GetIndex() {
-			lag = strconv.FormatUint(s.GetIndex()-p.GetVersion(), 10)
-		}
+		known := condition.OfPlace(s, p)
 		rows = append(rows, []string{
 			p.GetId(),
 			p.GetKind(),
 			p.GetAz(),
 			p.GetAddress(),
-			strconv.FormatUint(p.GetVersion(), 10),
-			lag,
-			p.GetState(),
+			known.Version.String(),
+			known.Version.Lag(s.GetIndex()),
+			string(known.State),
 			cmp.Or(p.GetReason(), faulty[p.GetId()]),
 		})
 	}
@@ -373,29 +362,30 @@ func (c *Status) print(g *cli.Globals, s *adminv1.StatusResponse, translated boo
 }
 
 func printNodes(w io.Writer, nodes []*adminv1.Node) {
+	leader := ""
+	if i := slices.IndexFunc(nodes, func(n *adminv1.Node) bool { return n.GetRole() == "leader" && n.GetReachable() }); i >= 0 {
+		leader = nodes[i].GetId()
+	}
 	rows := [][]string{{"NODE", "ADDRESS", "ROLE", "APPLIED", "REACHABLE", "PROBLEM"}}
+	hasProblems := false
 	for _, n := range nodes {
+		known := condition.OfNode(n, leader)
+		hasProblems = hasProblems || known.Reason != ""
 		rows = append(rows, []string{
 			n.GetId(),
 			n.GetAddress(),
-			n.GetRole(),
-			strconv.FormatUint(n.GetApplied(), 10),
+			known.RoleName(),
+			known.Version.String(),
 			yesNo(n.GetReachable()),
-			problems(n),
+			known.Reason,
 		})
 	}
-	if !slices.ContainsFunc(nodes, func(n *adminv1.Node) bool { return problems(n) != "" }) {
+	if !hasProblems {
 		for i := range rows {
 			rows[i] = rows[i][:len(rows[i])-1]
 		}
 	}
 	cli.Table(w, rows)
-}
-
-// problems returns everything that is wrong with a node, in one line.
-func problems(n *adminv1.Node) string {
-	all := []string{n.GetProblem(), n.GetDivergence(), cli.MissingContent(int(n.GetMissingContent()))}
-	return strings.Join(slices.DeleteFunc(all, func(s string) bool { return s == "" }), "; ")
 }
 
 func yesNo(b bool) string {

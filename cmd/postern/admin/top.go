@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
 	grpcstatus "google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/internal/display/condition"
 	"github.com/posternhq/postern/internal/display/progress"
 	"github.com/posternhq/postern/internal/fault"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -123,7 +125,9 @@ func (g *glance) since(last *glance) (versions *float64, calls []edgeCalls) {
 		return nil, nil
 	}
 	seconds := g.at.Sub(last.at).Seconds()
-	return new(float64(g.status.GetIndex()-last.status.GetIndex()) / seconds), perSecond(last.calls, g.calls, seconds)
+	// Without a leader, the status may come from a node that is behind.
+	committed := max(g.status.GetIndex(), last.status.GetIndex()) - last.status.GetIndex()
+	return new(float64(committed) / seconds), perSecond(last.calls, g.calls, seconds)
 }
 
 // busiest is the maximum number of edges whose request rates are shown.
@@ -134,29 +138,40 @@ func (g *glance) rows(last *glance) []string {
 	s := g.status
 	rate, calls := g.since(last)
 	var b bytes.Buffer
-	leader, speed := s.GetLeader(), ""
-	if leader == "" {
-		leader = "none: nothing can be changed"
+	leader := condition.Of(s).Leadership()
+	if s.GetLeader() == "" {
+		leader += ": nothing can be changed"
 	}
+	speed := ""
 	if rate != nil {
 		speed = fmt.Sprintf(" (%.0f a second)", *rate)
 	}
-	cli.Fprintf(&b, "version %d%s   leader %s   dns profile %s, speed %g\n\n",
+	cli.Fprintf(&b, "version %d%s   %s   dns profile %s, speed %g\n\n",
 		s.GetIndex(), speed, leader, s.GetDns().GetProfile(), s.GetDns().GetSpeed())
 	printNodes(&b, s.GetNodes())
 	for _, kind := range []struct{ name, is string }{{"edges", "edge"}, {"name servers", "authority"}, {"resolvers", "resolver"}} {
 		var places []*adminv1.Place
+		var unknown []condition.Member
 		for _, p := range s.GetPlaces() {
-			if p.GetKind() == kind.is {
+			if p.GetKind() != kind.is {
+				continue
+			}
+			if m := condition.OfPlace(s, p); m.Version.IsCurrent {
 				places = append(places, p)
+			} else {
+				unknown = append(unknown, m)
 			}
 		}
-		// Skip this section without a leader, because only the leader knows which version each edge and DNS
-		// server serves.
-		if len(places) == 0 || s.GetLeader() == "" {
+		total := len(places) + len(unknown)
+		switch {
+		case total == 0:
 			continue
+		case condition.KnowsPlaces(s):
+			cli.Fprintf(&b, "\n%d of %d %s show the version\n", progress.Shows(places, s.GetIndex()), total, kind.name)
+		default:
+			cli.Fprintf(&b, "\nonly a leader knows the state of the %s\n", kind.name)
 		}
-		cli.Fprintf(&b, "\n%d of %d %s show the version\n", progress.Shows(places, s.GetIndex()), len(places), kind.name)
+		printUnknown(&b, unknown)
 		remarks := progress.Remarks(places, s.GetIndex())
 		if kind.is == "authority" {
 			remarks = append(progress.FaultRemarks(s), remarks...)
@@ -180,4 +195,21 @@ func (g *glance) rows(last *glance) []string {
 		cli.Fprintf(&b, "  %s\n", fault.Words(f))
 	}
 	return strings.Split(strings.TrimSuffix(b.String(), "\n"), "\n")
+}
+
+// maxUnknown is the number of places of each kind whose last known version is shown.
+const maxUnknown = 5
+
+// printUnknown lists places whose version is unknown.
+func printUnknown(w io.Writer, places []condition.Member) {
+	for _, m := range places[:min(len(places), maxUnknown)] {
+		text := "version " + m.Version.String()
+		if m.State != condition.Unknown {
+			text = fmt.Sprintf("%s, %s: %s", m.State, text, m.Reason)
+		}
+		cli.Fprintf(w, "  %s: %s\n", m.Name, text)
+	}
+	if more := len(places) - maxUnknown; more > 0 {
+		cli.Fprintf(w, "  and %d more with an unknown version\n", more)
+	}
 }

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -60,7 +61,8 @@ postern_edge_decisions_total{edge="edge2",result="implicit_deny"} %d
 	}
 	s.Leader = ""
 	got := (&glance{status: s}).rows(nil)
-	if got[0] != `version 42   leader none: nothing can be changed   dns profile fast, speed 1` || strings.Contains(strings.Join(got, "\n"), "edges") {
+	if got[0] != `version 42   leader none: nothing can be changed   dns profile fast, speed 1` ||
+		strings.Contains(strings.Join(got, "\n"), "show the version") || !slices.Contains(got, "  edge1: version unknown") {
 		t.Errorf("without a leader: %q", got)
 	}
 }

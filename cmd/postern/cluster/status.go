@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"strconv"
 	"strings"
@@ -9,7 +8,7 @@ import (
 
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/deploy/processes"
-	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/display/condition"
 	"github.com/posternhq/postern/internal/sched"
 )
 
@@ -20,9 +19,14 @@ type statusCmd struct {
 
 // Help is shown by `postern cluster status --help`.
 func (statusCmd) Help() string {
-	return `STATE is ready, not ready (with the reason), paused, restarting or ended. VERSION is the version that a process
-serves, and LAG is how many versions it is behind. FROM is the node from which an edge or a DNS server gets its
-configuration.
+	return `VERSION is the version that a process serves, and LAG is how many versions it is behind. An unknown version is followed
+by the last known version and its age. FROM is the node from which an edge or a DNS server gets its configuration.
+
+STATE is ready, not ready, paused, restarting, ended, one of the states of postern status, or one of these:
+
+  cut off    The process runs, but has no contact with the leader.
+  no leader  The node runs, but the cluster has no leader.
+  serving    The edge or DNS server is ready, but no leader can confirm its version.
 
 Examples:
   postern cluster status
@@ -54,36 +58,31 @@ func printStatus(g *cli.Globals, s processes.Status) {
 		cli.JSON(g.Stdout, s)
 		return
 	}
-	leader := cmp.Or(s.Leader, "none")
-	cli.Fprintf(g.Stdout, "version %d   leader %s   %s\n\n", s.Version, leader, s.Dir)
+	cluster := s.Describe()
+	version := condition.Version{Number: cluster.Version, IsCurrent: cluster.Version > 0}
+	cli.Fprintf(g.Stdout, "version %s   %s   %s\n\n", version.String(), cluster.Leadership(), s.Dir)
 	rows := [][]string{{"PROCESS", "ROLE", "AZ", "STATE", "PID", "VERSION", "LAG", "FROM", "ADDRESS", "REASON"}}
 	zones := false
-	for _, m := range s.Members {
-		role, state := string(m.Role), m.State
-		pid, lag := "-", "-"
-		// A member has only one of these three addresses, so concatenating them yields that address.
-		address := m.GRPC + m.Public + m.DNS
-		version := "-"
-		if m.Version > 0 {
-			version = strconv.FormatUint(m.Version, 10)
-		}
-		switch {
-		case m.Leader:
-			role = "leader"
-		case m.Role == fault.Node:
-			role = "follower"
-		}
-		if m.State == processes.Running {
-			state = map[bool]string{true: "ready", false: "not ready"}[m.Ready]
-		}
+	for i, m := range s.Members {
+		known := cluster.Members[i]
+		pid := "-"
 		if m.PID != 0 {
 			pid = strconv.Itoa(m.PID)
 		}
-		if m.Lag > 0 && m.Version > 0 {
-			lag = strconv.FormatUint(m.Lag, 10)
-		}
 		zones = zones || len(m.AZs) > 0
-		rows = append(rows, []string{m.Name, role, strings.Join(m.AZs, ","), state, pid, version, lag, m.Server, address, m.Reason})
+		rows = append(rows, []string{
+			m.Name,
+			known.RoleName(),
+			strings.Join(m.AZs, ","),
+			string(known.State),
+			pid,
+			known.Version.String(),
+			known.Version.Lag(cluster.Version),
+			known.Upstream,
+			// A member has only one of these three addresses, so concatenating them yields that address.
+			m.GRPC + m.Public + m.DNS,
+			known.Reason,
+		})
 	}
 	if !zones {
 		for i := range rows {

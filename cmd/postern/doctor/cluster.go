@@ -17,6 +17,7 @@ import (
 
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/controlplane/cluster"
+	"github.com/posternhq/postern/internal/display/condition"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -53,10 +54,14 @@ func (c *Command) cluster(ctx context.Context) (all []finding) {
 	}
 	before := len(all)
 	if s.GetLeader() == "" {
-		all = append(all, problem("cluster", "it has no leader", "start its nodes: a majority must run and reach each other"))
+		all = append(all, problem("cluster", "it has no leader: "+condition.Of(s).Quorum.String(),
+			"start its nodes: a majority must run and reach each other"))
+	} else if !condition.KnowsPlaces(s) {
+		all = append(all, problem("cluster", "its leader "+s.GetLeader()+" has not sent the status",
+			"try again; if this lasts, check the load of the leader and the network between the nodes"))
 	}
 	for _, n := range s.GetNodes() {
-		all = append(all, nodeProblems(n)...)
+		all = append(all, nodeProblems(n, s.GetLeader() != "")...)
 	}
 	all = append(all, places(ctx, client, s)...)
 	for _, b := range s.GetUnservedBalancers() {
@@ -64,6 +69,9 @@ func (c *Command) cluster(ctx context.Context) (all []finding) {
 	}
 	probeNotes(ctx, s)
 	all = append(all, unserved(s)...)
+	if !condition.KnowsPlaces(s) {
+		return all
+	}
 	for _, held := range cli.EndingSoon(ctx, client) {
 		all = append(all, problem("certificate of "+held.Holder, held.File+" expires at "+held.Expires, held.Advice))
 	}
@@ -82,17 +90,18 @@ func (c *Command) cluster(ctx context.Context) (all []finding) {
 }
 
 // nodeProblems returns a finding for each problem in the status of a node.
-func nodeProblems(n *adminv1.Node) (all []finding) {
+func nodeProblems(n *adminv1.Node, hasLeader bool) (all []finding) {
 	name := "node " + n.GetId()
 	switch {
 	case n.GetProblem() != "":
 		all = append(all, problem(name, n.GetProblem(), nodeFix(n.GetProblem())))
 	case !n.GetReachable():
-		all = append(
-			all,
-			problem(name, "it can't be reached at "+n.GetAddress(),
-				"start it; if it is gone for good: postern admin peers remove "+n.GetId()),
-		)
+		fix := "start or resume it, or repair its connection to the other nodes"
+		// Removing a node is a write, which needs a leader.
+		if hasLeader {
+			fix += "; if it is gone for good: postern admin peers remove " + n.GetId()
+		}
+		all = append(all, problem(name, "it can't be reached at "+n.GetAddress(), fix))
 	}
 	if n.GetDivergence() != "" {
 		all = append(all, problem(name, n.GetDivergence(),
@@ -100,7 +109,7 @@ func nodeProblems(n *adminv1.Node) (all []finding) {
 				"then exits: remove it, delete its directory and let it join again"))
 	}
 	if n.GetMissingContent() > 0 {
-		all = append(all, problem(name, cli.MissingContent(int(n.GetMissingContent())),
+		all = append(all, problem(name, condition.MissingContent(n),
 			"the node fetches content from the other nodes, so start those that are down. If no node has a copy, "+
 				"upload the same objects and code again, or delete them; the node's log names them"))
 	}

@@ -107,3 +107,14 @@ func TestUnserved(t *testing.T) {
 		t.Errorf("findings = %+v, want a problem and a note", found)
 	}
 }
+
+func TestNoRemovalIsAdvisedWithoutLeader(t *testing.T) {
+	s := &adminv1.StatusResponse{Index: 42, Places: []*adminv1.Place{
+		{Id: "edge1", Kind: "edge", State: "unreachable", LastKnown: &adminv1.LastKnown{Version: 41, AgeMs: 3000}},
+	}}
+	found := append(places(t.Context(), nil, s), nodeProblems(&adminv1.Node{Id: "n1"}, false)...)
+	if len(found) != 2 || !found[0].OK || !strings.Contains(found[0].Found, "was 41, 3s ago") ||
+		strings.Contains(found[0].Fix+found[1].Fix, "remove") {
+		t.Errorf("findings = %+v, want a note with the last known version, and no advice to remove anything", found)
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/internal/display/condition"
 	"github.com/posternhq/postern/internal/display/progress"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
@@ -21,7 +22,17 @@ func places(ctx context.Context, client adminv1.AdminClient, s *adminv1.StatusRe
 	slow := slowEdges(ctx, client, s)
 	for _, p := range s.GetPlaces() {
 		name := p.GetKind() + " " + p.GetId()
-		if p.GetState() == "degraded" {
+		known := condition.OfPlace(s, p)
+		if known.State == condition.Unknown {
+			all = append(all, finding{
+				Check: name,
+				OK:    true,
+				Found: "state unknown, version " + known.Version.String(),
+				Fix:   "repair the nodes first; a running edge or DNS server keeps serving until its --max-staleness, if it has one",
+			})
+			continue
+		}
+		if known.State == condition.Degraded {
 			all = append(all, problem(name, p.GetReason(), "the reason says what it lacks; its log says more"))
 		}
 		switch o, found := evidence.Obstacle(p, s.GetIndex()); {

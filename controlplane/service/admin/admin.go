@@ -26,6 +26,7 @@ import (
 	"github.com/posternhq/postern/controlplane/service/dnschange"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dnsprop/propagation"
+	"github.com/posternhq/postern/internal/display/condition"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/sched"
 	"github.com/posternhq/postern/internal/vpc/flow"
@@ -73,6 +74,8 @@ type Config struct {
 	Membership Membership
 	Places     Places
 	Questions  Questions
+	// Term returns this node's Raft term. It may be nil.
+	Term func() uint64
 	// Identity returns the cluster's identity. It may be nil.
 	Identity func() *syncv1.Cluster
 	// CheckNotDiscarded returns an error if a restore has discarded a version. It may be nil.
@@ -103,7 +106,8 @@ type Config struct {
 
 type server struct {
 	adminv1.UnimplementedAdminServer
-	cfg Config
+	cfg       Config
+	lastKnown condition.Memory
 }
 
 // New returns the admin service.
@@ -146,13 +150,17 @@ var errSilentLeader = errors.New("the leader stopped sending")
 
 // Status returns the cluster's status as the leader sees it. Without a leader, it returns what this node
 // knows. All edges and DNS servers are then reported as "unreachable", because only a leader knows their
-// state.
+// state. Package condition interprets the result.
 func (a *server) Status(ctx context.Context, req *adminv1.StatusRequest) (*adminv1.StatusResponse, error) {
 	full, err := a.status(ctx, req)
-	if err == nil && a.tenantOf(ctx) != "" {
+	if err != nil {
+		return nil, err
+	}
+	if a.tenantOf(ctx) != "" {
 		return visibleStatus(full), nil
 	}
-	return full, err
+	a.lastKnown.Complete(full, time.Now())
+	return full, nil
 }
 
 func (a *server) status(ctx context.Context, req *adminv1.StatusRequest) (*adminv1.StatusResponse, error) {
@@ -165,44 +173,59 @@ func (a *server) status(ctx context.Context, req *adminv1.StatusRequest) (*admin
 		}
 	}
 	v := a.cfg.Cluster.StaleView()
-	nodes, err := a.cfg.Membership.Peers(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("list peers: %w", err)
-	}
-	clock := propagation.ClockOf(v.Settings().GetDnsClock())
-	id, _ := a.cfg.Membership.Leader()
-	places := a.cfg.Places.Places(v)
-	addRegistrations(v, places)
-	if id == "" {
-		for _, p := range places {
-			if p.GetRefusal() == nil {
-				p.State, p.Reason = "unreachable", "unknown without a leader"
-			}
+	s := &adminv1.StatusResponse{Index: v.Index()}
+	if !req.GetPlacesOnly() {
+		if err := a.describeCluster(ctx, v, s); err != nil {
+			return nil, err
 		}
 	}
-	var cluster *syncv1.Cluster
-	if a.cfg.Identity != nil {
-		cluster = a.cfg.Identity()
+	a.describeLeadership(s)
+	s.Places = a.cfg.Places.Places(v)
+	addRegistrations(v, s.Places)
+	if !condition.KnowsPlaces(s) {
+		markUnknown(s)
 	}
-	return &adminv1.StatusResponse{
-		ClusterId:        cluster.GetId(),
-		RestoredUnixNano: cluster.GetRestoredUnixNano(),
+	return s, nil
+}
 
-		Index:  v.Index(),
-		Leader: id,
-		Nodes:  nodes,
-		Places: places,
-		Dns: &adminv1.DnsStatus{
-			Profile:     v.Settings().GetDnsProfile(),
-			Speed:       clock.Speed,
-			NowUnixNano: clock.Now(a.cfg.Now()).UnixNano(),
-			Frozen:      clock.Speed == 0,
-			Faults:      a.faultsInForce(v),
-		},
-		UnservedBalancers: unservedBalancers(v),
-		Unserved:          unservedResources(v),
-		Refused:           withoutExplainedNodes(a.cfg.Places.Refused(v), nodes),
-	}, nil
+// describeCluster adds the nodes, the DNS clock and the cluster's problems to a status.
+func (a *server) describeCluster(ctx context.Context, v *state.View, s *adminv1.StatusResponse) error {
+	nodes, err := a.cfg.Membership.Peers(ctx)
+	if err != nil {
+		return fmt.Errorf("list peers: %w", err)
+	}
+	s.Nodes = nodes
+	if a.cfg.Identity != nil {
+		cluster := a.cfg.Identity()
+		s.ClusterId = cluster.GetId()
+		s.RestoredUnixNano = cluster.GetRestoredUnixNano()
+	}
+	clock := propagation.ClockOf(v.Settings().GetDnsClock())
+	s.Dns = &adminv1.DnsStatus{
+		Profile:     v.Settings().GetDnsProfile(),
+		Speed:       clock.Speed,
+		NowUnixNano: clock.Now(a.cfg.Now()).UnixNano(),
+		Frozen:      clock.Speed == 0,
+		Faults:      a.faultsInForce(v),
+	}
+	s.UnservedBalancers = unservedBalancers(v)
+	s.Unserved = unservedResources(v)
+	s.Refused = withoutExplainedNodes(a.cfg.Places.Refused(v), nodes)
+	return nil
+}
+
+// describeLeadership adds the leader and the term to a status that this node produces.
+func (a *server) describeLeadership(s *adminv1.StatusResponse) {
+	s.Leader, _ = a.cfg.Membership.Leader()
+	s.PlacesUnknown = !a.cfg.Membership.IsLeader()
+	if a.cfg.Term != nil {
+		s.Term = a.cfg.Term()
+	}
+	// A follower names a dead leader until its heartbeat timeout has passed.
+	isLostLeader := func(n *adminv1.Node) bool { return n.GetId() == s.GetLeader() && !n.GetReachable() }
+	if s.GetPlacesUnknown() && slices.ContainsFunc(s.GetNodes(), isLostLeader) {
+		s.Leader = ""
+	}
 }
 
 // RefusedNodeID returns the ID of a node among the refused processes, where an edge may have the same name.

@@ -42,3 +42,17 @@ func (a *server) explainWait(result *adminv1.WaitResponse, kinds []string) {
 		}
 	}
 }
+
+// markUnknown overwrites the states of the places in a status that does not come from a leader.
+func markUnknown(s *adminv1.StatusResponse) {
+	reason := "unknown without a leader"
+	if s.GetLeader() != "" {
+		reason = "unknown, because the leader has not responded"
+	}
+	for _, p := range s.GetPlaces() {
+		if p.GetRefusal() == nil {
+			p.State = "unreachable"
+			p.Reason = reason
+		}
+	}
+}

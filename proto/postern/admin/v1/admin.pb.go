@@ -175,7 +175,9 @@ type StatusRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// If set, a caller outside the operator's account is not denied. That caller gets only the ids, kinds, zones and
 	// addresses of the places.
-	VisibleOnly   bool `protobuf:"varint,1,opt,name=visible_only,json=visibleOnly,proto3" json:"visible_only,omitempty"`
+	VisibleOnly bool `protobuf:"varint,1,opt,name=visible_only,json=visibleOnly,proto3" json:"visible_only,omitempty"`
+	// If set, the caller needs only the version, the leader and the places, so no other node is examined.
+	PlacesOnly    bool `protobuf:"varint,2,opt,name=places_only,json=placesOnly,proto3" json:"places_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -217,6 +219,13 @@ func (x *StatusRequest) GetVisibleOnly() bool {
 	return false
 }
 
+func (x *StatusRequest) GetPlacesOnly() bool {
+	if x != nil {
+		return x.PlacesOnly
+	}
+	return false
+}
+
 type Node struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Id        string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -229,7 +238,9 @@ type Node struct {
 	MissingContent uint32 `protobuf:"varint,7,opt,name=missing_content,json=missingContent,proto3" json:"missing_content,omitempty"`
 	// Describes how the node's state differed from the leader's at the last comparison. It is
 	// empty if they were equal.
-	Divergence    string `protobuf:"bytes,8,opt,name=divergence,proto3" json:"divergence,omitempty"`
+	Divergence string `protobuf:"bytes,8,opt,name=divergence,proto3" json:"divergence,omitempty"`
+	// Set if the node's version is unknown now, but was known earlier.
+	LastKnown     *LastKnown `protobuf:"bytes,9,opt,name=last_known,json=lastKnown,proto3" json:"last_known,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -320,6 +331,13 @@ func (x *Node) GetDivergence() string {
 	return ""
 }
 
+func (x *Node) GetLastKnown() *LastKnown {
+	if x != nil {
+		return x.LastKnown
+	}
+	return nil
+}
+
 type Place struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Id      string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -341,7 +359,9 @@ type Place struct {
 	ForwardedAddresses []string     `protobuf:"bytes,220,rep,name=forwarded_addresses,json=forwardedAddresses,proto3" json:"forwarded_addresses,omitempty"` // as in postern.state.v1.Place
 	Host               string       `protobuf:"bytes,221,opt,name=host,proto3" json:"host,omitempty"`                                                       // as in postern.state.v1.Place
 	// Set if the place is unreachable because a node has refused its process.
-	Refusal       *v1.RefusedProcess `protobuf:"bytes,15,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	Refusal *v1.RefusedProcess `protobuf:"bytes,15,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	// Set if the place's version is unknown now, but was known earlier.
+	LastKnown     *LastKnown `protobuf:"bytes,16,opt,name=last_known,json=lastKnown,proto3" json:"last_known,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -491,6 +511,13 @@ func (x *Place) GetHost() string {
 func (x *Place) GetRefusal() *v1.RefusedProcess {
 	if x != nil {
 		return x.Refusal
+	}
+	return nil
+}
+
+func (x *Place) GetLastKnown() *LastKnown {
+	if x != nil {
+		return x.LastKnown
 	}
 	return nil
 }
@@ -647,7 +674,11 @@ type StatusResponse struct {
 	// The time of the restore, or 0 if the cluster was not restored.
 	RestoredUnixNano int64 `protobuf:"varint,31,opt,name=restored_unix_nano,json=restoredUnixNano,proto3" json:"restored_unix_nano,omitempty"`
 	// The processes that were refused recently, except for those that a Place reports.
-	Refused       []*v1.RefusedProcess `protobuf:"bytes,32,rep,name=refused,proto3" json:"refused,omitempty"`
+	Refused []*v1.RefusedProcess `protobuf:"bytes,32,rep,name=refused,proto3" json:"refused,omitempty"`
+	// The Raft term of the node that has produced this status, or 0 if its release does not report the term.
+	Term uint64 `protobuf:"varint,33,opt,name=term,proto3" json:"term,omitempty"`
+	// Set if the status does not come from a leader. Only a leader knows the states and versions of the places.
+	PlacesUnknown bool `protobuf:"varint,34,opt,name=places_unknown,json=placesUnknown,proto3" json:"places_unknown,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -752,6 +783,73 @@ func (x *StatusResponse) GetRefused() []*v1.RefusedProcess {
 	return nil
 }
 
+func (x *StatusResponse) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *StatusResponse) GetPlacesUnknown() bool {
+	if x != nil {
+		return x.PlacesUnknown
+	}
+	return false
+}
+
+// LastKnown is the version that a node or a place had when it was last heard from.
+type LastKnown struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	AgeMs         int64                  `protobuf:"varint,2,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LastKnown) Reset() {
+	*x = LastKnown{}
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LastKnown) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LastKnown) ProtoMessage() {}
+
+func (x *LastKnown) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LastKnown.ProtoReflect.Descriptor instead.
+func (*LastKnown) Descriptor() ([]byte, []int) {
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *LastKnown) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *LastKnown) GetAgeMs() int64 {
+	if x != nil {
+		return x.AgeMs
+	}
+	return 0
+}
+
 type WaitRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 0 means the newest index at the time of the call.
@@ -766,7 +864,7 @@ type WaitRequest struct {
 
 func (x *WaitRequest) Reset() {
 	*x = WaitRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[6]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -778,7 +876,7 @@ func (x *WaitRequest) String() string {
 func (*WaitRequest) ProtoMessage() {}
 
 func (x *WaitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[6]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -791,7 +889,7 @@ func (x *WaitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitRequest.ProtoReflect.Descriptor instead.
 func (*WaitRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{6}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *WaitRequest) GetIndex() uint64 {
@@ -841,7 +939,7 @@ type WaitResponse struct {
 
 func (x *WaitResponse) Reset() {
 	*x = WaitResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[7]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -853,7 +951,7 @@ func (x *WaitResponse) String() string {
 func (*WaitResponse) ProtoMessage() {}
 
 func (x *WaitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[7]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -866,7 +964,7 @@ func (x *WaitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitResponse.ProtoReflect.Descriptor instead.
 func (*WaitResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{7}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *WaitResponse) GetIndex() uint64 {
@@ -950,7 +1048,7 @@ type PendingEffect struct {
 
 func (x *PendingEffect) Reset() {
 	*x = PendingEffect{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[8]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -962,7 +1060,7 @@ func (x *PendingEffect) String() string {
 func (*PendingEffect) ProtoMessage() {}
 
 func (x *PendingEffect) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[8]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -975,7 +1073,7 @@ func (x *PendingEffect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingEffect.ProtoReflect.Descriptor instead.
 func (*PendingEffect) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{8}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PendingEffect) GetResource() string {
@@ -1021,7 +1119,7 @@ type ListPeersRequest struct {
 
 func (x *ListPeersRequest) Reset() {
 	*x = ListPeersRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[9]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1033,7 +1131,7 @@ func (x *ListPeersRequest) String() string {
 func (*ListPeersRequest) ProtoMessage() {}
 
 func (x *ListPeersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[9]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1046,7 +1144,7 @@ func (x *ListPeersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPeersRequest.ProtoReflect.Descriptor instead.
 func (*ListPeersRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{9}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{10}
 }
 
 type ListPeersResponse struct {
@@ -1058,7 +1156,7 @@ type ListPeersResponse struct {
 
 func (x *ListPeersResponse) Reset() {
 	*x = ListPeersResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[10]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1070,7 +1168,7 @@ func (x *ListPeersResponse) String() string {
 func (*ListPeersResponse) ProtoMessage() {}
 
 func (x *ListPeersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[10]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1083,7 +1181,7 @@ func (x *ListPeersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPeersResponse.ProtoReflect.Descriptor instead.
 func (*ListPeersResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{10}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListPeersResponse) GetNodes() []*Node {
@@ -1104,7 +1202,7 @@ type AddPeerRequest struct {
 
 func (x *AddPeerRequest) Reset() {
 	*x = AddPeerRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[11]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1116,7 +1214,7 @@ func (x *AddPeerRequest) String() string {
 func (*AddPeerRequest) ProtoMessage() {}
 
 func (x *AddPeerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[11]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1129,7 +1227,7 @@ func (x *AddPeerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddPeerRequest.ProtoReflect.Descriptor instead.
 func (*AddPeerRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{11}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AddPeerRequest) GetId() string {
@@ -1161,7 +1259,7 @@ type AddPeerResponse struct {
 
 func (x *AddPeerResponse) Reset() {
 	*x = AddPeerResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[12]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1173,7 +1271,7 @@ func (x *AddPeerResponse) String() string {
 func (*AddPeerResponse) ProtoMessage() {}
 
 func (x *AddPeerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[12]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1186,7 +1284,7 @@ func (x *AddPeerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddPeerResponse.ProtoReflect.Descriptor instead.
 func (*AddPeerResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{12}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{13}
 }
 
 type RemovePeerRequest struct {
@@ -1200,7 +1298,7 @@ type RemovePeerRequest struct {
 
 func (x *RemovePeerRequest) Reset() {
 	*x = RemovePeerRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[13]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1212,7 +1310,7 @@ func (x *RemovePeerRequest) String() string {
 func (*RemovePeerRequest) ProtoMessage() {}
 
 func (x *RemovePeerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[13]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1225,7 +1323,7 @@ func (x *RemovePeerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovePeerRequest.ProtoReflect.Descriptor instead.
 func (*RemovePeerRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{13}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RemovePeerRequest) GetId() string {
@@ -1250,7 +1348,7 @@ type RemovePeerResponse struct {
 
 func (x *RemovePeerResponse) Reset() {
 	*x = RemovePeerResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[14]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1262,7 +1360,7 @@ func (x *RemovePeerResponse) String() string {
 func (*RemovePeerResponse) ProtoMessage() {}
 
 func (x *RemovePeerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[14]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1275,7 +1373,7 @@ func (x *RemovePeerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovePeerResponse.ProtoReflect.Descriptor instead.
 func (*RemovePeerResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{14}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{15}
 }
 
 type TransferLeaderRequest struct {
@@ -1288,7 +1386,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[15]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1300,7 +1398,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[15]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1313,7 +1411,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{15}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *TransferLeaderRequest) GetId() string {
@@ -1331,7 +1429,7 @@ type TransferLeaderResponse struct {
 
 func (x *TransferLeaderResponse) Reset() {
 	*x = TransferLeaderResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[16]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1343,7 +1441,7 @@ func (x *TransferLeaderResponse) String() string {
 func (*TransferLeaderResponse) ProtoMessage() {}
 
 func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[16]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1356,7 +1454,7 @@ func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{16}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{17}
 }
 
 type PlaceRegistration struct {
@@ -1381,7 +1479,7 @@ type PlaceRegistration struct {
 
 func (x *PlaceRegistration) Reset() {
 	*x = PlaceRegistration{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[17]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1393,7 +1491,7 @@ func (x *PlaceRegistration) String() string {
 func (*PlaceRegistration) ProtoMessage() {}
 
 func (x *PlaceRegistration) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[17]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1406,7 +1504,7 @@ func (x *PlaceRegistration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceRegistration.ProtoReflect.Descriptor instead.
 func (*PlaceRegistration) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{17}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *PlaceRegistration) GetId() string {
@@ -1518,7 +1616,7 @@ type RegisterPlacesRequest struct {
 
 func (x *RegisterPlacesRequest) Reset() {
 	*x = RegisterPlacesRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[18]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1530,7 +1628,7 @@ func (x *RegisterPlacesRequest) String() string {
 func (*RegisterPlacesRequest) ProtoMessage() {}
 
 func (x *RegisterPlacesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[18]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1543,7 +1641,7 @@ func (x *RegisterPlacesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterPlacesRequest.ProtoReflect.Descriptor instead.
 func (*RegisterPlacesRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{18}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RegisterPlacesRequest) GetPlaces() []*PlaceRegistration {
@@ -1569,7 +1667,7 @@ type RegisterPlacesResponse struct {
 
 func (x *RegisterPlacesResponse) Reset() {
 	*x = RegisterPlacesResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[19]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1581,7 +1679,7 @@ func (x *RegisterPlacesResponse) String() string {
 func (*RegisterPlacesResponse) ProtoMessage() {}
 
 func (x *RegisterPlacesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[19]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1594,7 +1692,7 @@ func (x *RegisterPlacesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterPlacesResponse.ProtoReflect.Descriptor instead.
 func (*RegisterPlacesResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{19}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RegisterPlacesResponse) GetIndex() uint64 {
@@ -1617,7 +1715,7 @@ type RemovePlaceRequest struct {
 
 func (x *RemovePlaceRequest) Reset() {
 	*x = RemovePlaceRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[20]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1629,7 +1727,7 @@ func (x *RemovePlaceRequest) String() string {
 func (*RemovePlaceRequest) ProtoMessage() {}
 
 func (x *RemovePlaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[20]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1642,7 +1740,7 @@ func (x *RemovePlaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovePlaceRequest.ProtoReflect.Descriptor instead.
 func (*RemovePlaceRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{20}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RemovePlaceRequest) GetId() string {
@@ -1675,7 +1773,7 @@ type RemovePlaceResponse struct {
 
 func (x *RemovePlaceResponse) Reset() {
 	*x = RemovePlaceResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[21]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1687,7 +1785,7 @@ func (x *RemovePlaceResponse) String() string {
 func (*RemovePlaceResponse) ProtoMessage() {}
 
 func (x *RemovePlaceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[21]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1700,7 +1798,7 @@ func (x *RemovePlaceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovePlaceResponse.ProtoReflect.Descriptor instead.
 func (*RemovePlaceResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{21}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RemovePlaceResponse) GetIndex() uint64 {
@@ -1720,7 +1818,7 @@ type RevokeCertificateRequest struct {
 
 func (x *RevokeCertificateRequest) Reset() {
 	*x = RevokeCertificateRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[22]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1732,7 +1830,7 @@ func (x *RevokeCertificateRequest) String() string {
 func (*RevokeCertificateRequest) ProtoMessage() {}
 
 func (x *RevokeCertificateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[22]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1745,7 +1843,7 @@ func (x *RevokeCertificateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeCertificateRequest.ProtoReflect.Descriptor instead.
 func (*RevokeCertificateRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{22}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RevokeCertificateRequest) GetRole() string {
@@ -1773,7 +1871,7 @@ type RevokeCertificateResponse struct {
 
 func (x *RevokeCertificateResponse) Reset() {
 	*x = RevokeCertificateResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[23]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1785,7 +1883,7 @@ func (x *RevokeCertificateResponse) String() string {
 func (*RevokeCertificateResponse) ProtoMessage() {}
 
 func (x *RevokeCertificateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[23]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1798,7 +1896,7 @@ func (x *RevokeCertificateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeCertificateResponse.ProtoReflect.Descriptor instead.
 func (*RevokeCertificateResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{23}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RevokeCertificateResponse) GetIndex() uint64 {
@@ -1823,7 +1921,7 @@ type ListCertificatesRequest struct {
 
 func (x *ListCertificatesRequest) Reset() {
 	*x = ListCertificatesRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[24]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1835,7 +1933,7 @@ func (x *ListCertificatesRequest) String() string {
 func (*ListCertificatesRequest) ProtoMessage() {}
 
 func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[24]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1848,7 +1946,7 @@ func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesRequest.ProtoReflect.Descriptor instead.
 func (*ListCertificatesRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{24}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{25}
 }
 
 type ListCertificatesResponse struct {
@@ -1860,7 +1958,7 @@ type ListCertificatesResponse struct {
 
 func (x *ListCertificatesResponse) Reset() {
 	*x = ListCertificatesResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[25]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1872,7 +1970,7 @@ func (x *ListCertificatesResponse) String() string {
 func (*ListCertificatesResponse) ProtoMessage() {}
 
 func (x *ListCertificatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[25]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1885,7 +1983,7 @@ func (x *ListCertificatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesResponse.ProtoReflect.Descriptor instead.
 func (*ListCertificatesResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{25}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListCertificatesResponse) GetHolders() []*HeldCertificates {
@@ -1909,7 +2007,7 @@ type HeldCertificates struct {
 
 func (x *HeldCertificates) Reset() {
 	*x = HeldCertificates{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[26]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1921,7 +2019,7 @@ func (x *HeldCertificates) String() string {
 func (*HeldCertificates) ProtoMessage() {}
 
 func (x *HeldCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[26]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1934,7 +2032,7 @@ func (x *HeldCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldCertificates.ProtoReflect.Descriptor instead.
 func (*HeldCertificates) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{26}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *HeldCertificates) GetRole() string {
@@ -2012,7 +2110,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[27]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2024,7 +2122,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[27]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2037,7 +2135,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{27}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Settings) GetDnsProfile() string {
@@ -2181,7 +2279,7 @@ type GetSettingsRequest struct {
 
 func (x *GetSettingsRequest) Reset() {
 	*x = GetSettingsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[28]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2193,7 +2291,7 @@ func (x *GetSettingsRequest) String() string {
 func (*GetSettingsRequest) ProtoMessage() {}
 
 func (x *GetSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[28]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2206,7 +2304,7 @@ func (x *GetSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{28}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{29}
 }
 
 type GetSettingsResponse struct {
@@ -2221,7 +2319,7 @@ type GetSettingsResponse struct {
 
 func (x *GetSettingsResponse) Reset() {
 	*x = GetSettingsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[29]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2233,7 +2331,7 @@ func (x *GetSettingsResponse) String() string {
 func (*GetSettingsResponse) ProtoMessage() {}
 
 func (x *GetSettingsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[29]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2246,7 +2344,7 @@ func (x *GetSettingsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSettingsResponse.ProtoReflect.Descriptor instead.
 func (*GetSettingsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{29}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *GetSettingsResponse) GetSettings() *Settings {
@@ -2279,7 +2377,7 @@ type UpdateSettingsRequest struct {
 
 func (x *UpdateSettingsRequest) Reset() {
 	*x = UpdateSettingsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[30]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2291,7 +2389,7 @@ func (x *UpdateSettingsRequest) String() string {
 func (*UpdateSettingsRequest) ProtoMessage() {}
 
 func (x *UpdateSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[30]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2304,7 +2402,7 @@ func (x *UpdateSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateSettingsRequest.ProtoReflect.Descriptor instead.
 func (*UpdateSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{30}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *UpdateSettingsRequest) GetSettings() *Settings {
@@ -2324,7 +2422,7 @@ type UpdateSettingsResponse struct {
 
 func (x *UpdateSettingsResponse) Reset() {
 	*x = UpdateSettingsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[31]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2336,7 +2434,7 @@ func (x *UpdateSettingsResponse) String() string {
 func (*UpdateSettingsResponse) ProtoMessage() {}
 
 func (x *UpdateSettingsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[31]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2349,7 +2447,7 @@ func (x *UpdateSettingsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateSettingsResponse.ProtoReflect.Descriptor instead.
 func (*UpdateSettingsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{31}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *UpdateSettingsResponse) GetSettings() *Settings {
@@ -2375,7 +2473,7 @@ type AdvanceDnsRequest struct {
 
 func (x *AdvanceDnsRequest) Reset() {
 	*x = AdvanceDnsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[32]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2387,7 +2485,7 @@ func (x *AdvanceDnsRequest) String() string {
 func (*AdvanceDnsRequest) ProtoMessage() {}
 
 func (x *AdvanceDnsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[32]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2400,7 +2498,7 @@ func (x *AdvanceDnsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceDnsRequest.ProtoReflect.Descriptor instead.
 func (*AdvanceDnsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{32}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AdvanceDnsRequest) GetDurationMs() int64 {
@@ -2420,7 +2518,7 @@ type AdvanceDnsResponse struct {
 
 func (x *AdvanceDnsResponse) Reset() {
 	*x = AdvanceDnsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[33]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2432,7 +2530,7 @@ func (x *AdvanceDnsResponse) String() string {
 func (*AdvanceDnsResponse) ProtoMessage() {}
 
 func (x *AdvanceDnsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[33]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2445,7 +2543,7 @@ func (x *AdvanceDnsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceDnsResponse.ProtoReflect.Descriptor instead.
 func (*AdvanceDnsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{33}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *AdvanceDnsResponse) GetDnsNowUnixNano() int64 {
@@ -2480,7 +2578,7 @@ type ListDnsChangesRequest struct {
 
 func (x *ListDnsChangesRequest) Reset() {
 	*x = ListDnsChangesRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[34]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2492,7 +2590,7 @@ func (x *ListDnsChangesRequest) String() string {
 func (*ListDnsChangesRequest) ProtoMessage() {}
 
 func (x *ListDnsChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[34]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2505,7 +2603,7 @@ func (x *ListDnsChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDnsChangesRequest.ProtoReflect.Descriptor instead.
 func (*ListDnsChangesRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{34}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ListDnsChangesRequest) GetSubject() string {
@@ -2554,7 +2652,7 @@ type DnsChangeStatus struct {
 
 func (x *DnsChangeStatus) Reset() {
 	*x = DnsChangeStatus{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[35]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2566,7 +2664,7 @@ func (x *DnsChangeStatus) String() string {
 func (*DnsChangeStatus) ProtoMessage() {}
 
 func (x *DnsChangeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[35]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2579,7 +2677,7 @@ func (x *DnsChangeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsChangeStatus.ProtoReflect.Descriptor instead.
 func (*DnsChangeStatus) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{35}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *DnsChangeStatus) GetId() string {
@@ -2663,7 +2761,7 @@ type AuthorityInstant struct {
 
 func (x *AuthorityInstant) Reset() {
 	*x = AuthorityInstant{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[36]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2675,7 +2773,7 @@ func (x *AuthorityInstant) String() string {
 func (*AuthorityInstant) ProtoMessage() {}
 
 func (x *AuthorityInstant) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[36]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2688,7 +2786,7 @@ func (x *AuthorityInstant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityInstant.ProtoReflect.Descriptor instead.
 func (*AuthorityInstant) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{36}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *AuthorityInstant) GetPlace() string {
@@ -2746,7 +2844,7 @@ type ListDnsChangesResponse struct {
 
 func (x *ListDnsChangesResponse) Reset() {
 	*x = ListDnsChangesResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[37]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2758,7 +2856,7 @@ func (x *ListDnsChangesResponse) String() string {
 func (*ListDnsChangesResponse) ProtoMessage() {}
 
 func (x *ListDnsChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[37]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2771,7 +2869,7 @@ func (x *ListDnsChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDnsChangesResponse.ProtoReflect.Descriptor instead.
 func (*ListDnsChangesResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{37}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ListDnsChangesResponse) GetChanges() []*DnsChangeStatus {
@@ -2818,7 +2916,7 @@ type DnsFault struct {
 
 func (x *DnsFault) Reset() {
 	*x = DnsFault{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[38]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2830,7 +2928,7 @@ func (x *DnsFault) String() string {
 func (*DnsFault) ProtoMessage() {}
 
 func (x *DnsFault) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[38]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2843,7 +2941,7 @@ func (x *DnsFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsFault.ProtoReflect.Descriptor instead.
 func (*DnsFault) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{38}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *DnsFault) GetId() string {
@@ -2934,7 +3032,7 @@ type SetDnsFaultRequest struct {
 
 func (x *SetDnsFaultRequest) Reset() {
 	*x = SetDnsFaultRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[39]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2946,7 +3044,7 @@ func (x *SetDnsFaultRequest) String() string {
 func (*SetDnsFaultRequest) ProtoMessage() {}
 
 func (x *SetDnsFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[39]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2959,7 +3057,7 @@ func (x *SetDnsFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDnsFaultRequest.ProtoReflect.Descriptor instead.
 func (*SetDnsFaultRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{39}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SetDnsFaultRequest) GetKind() string {
@@ -3021,7 +3119,7 @@ type SetDnsFaultResponse struct {
 
 func (x *SetDnsFaultResponse) Reset() {
 	*x = SetDnsFaultResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[40]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3033,7 +3131,7 @@ func (x *SetDnsFaultResponse) String() string {
 func (*SetDnsFaultResponse) ProtoMessage() {}
 
 func (x *SetDnsFaultResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[40]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3046,7 +3144,7 @@ func (x *SetDnsFaultResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDnsFaultResponse.ProtoReflect.Descriptor instead.
 func (*SetDnsFaultResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{40}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SetDnsFaultResponse) GetFault() *DnsFault {
@@ -3073,7 +3171,7 @@ type ListDnsFaultsRequest struct {
 
 func (x *ListDnsFaultsRequest) Reset() {
 	*x = ListDnsFaultsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[41]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3085,7 +3183,7 @@ func (x *ListDnsFaultsRequest) String() string {
 func (*ListDnsFaultsRequest) ProtoMessage() {}
 
 func (x *ListDnsFaultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[41]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3098,7 +3196,7 @@ func (x *ListDnsFaultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDnsFaultsRequest.ProtoReflect.Descriptor instead.
 func (*ListDnsFaultsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{41}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ListDnsFaultsRequest) GetWithImpacts() bool {
@@ -3118,7 +3216,7 @@ type ListDnsFaultsResponse struct {
 
 func (x *ListDnsFaultsResponse) Reset() {
 	*x = ListDnsFaultsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[42]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3130,7 +3228,7 @@ func (x *ListDnsFaultsResponse) String() string {
 func (*ListDnsFaultsResponse) ProtoMessage() {}
 
 func (x *ListDnsFaultsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[42]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3143,7 +3241,7 @@ func (x *ListDnsFaultsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDnsFaultsResponse.ProtoReflect.Descriptor instead.
 func (*ListDnsFaultsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{42}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ListDnsFaultsResponse) GetFaults() []*DnsFault {
@@ -3174,7 +3272,7 @@ type Impact struct {
 
 func (x *Impact) Reset() {
 	*x = Impact{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[43]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3186,7 +3284,7 @@ func (x *Impact) String() string {
 func (*Impact) ProtoMessage() {}
 
 func (x *Impact) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[43]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3199,7 +3297,7 @@ func (x *Impact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Impact.ProtoReflect.Descriptor instead.
 func (*Impact) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{43}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Impact) GetResource() string {
@@ -3233,7 +3331,7 @@ type ClearDnsFaultsRequest struct {
 
 func (x *ClearDnsFaultsRequest) Reset() {
 	*x = ClearDnsFaultsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[44]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3245,7 +3343,7 @@ func (x *ClearDnsFaultsRequest) String() string {
 func (*ClearDnsFaultsRequest) ProtoMessage() {}
 
 func (x *ClearDnsFaultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[44]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3258,7 +3356,7 @@ func (x *ClearDnsFaultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearDnsFaultsRequest.ProtoReflect.Descriptor instead.
 func (*ClearDnsFaultsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{44}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ClearDnsFaultsRequest) GetIds() []string {
@@ -3285,7 +3383,7 @@ type ClearDnsFaultsResponse struct {
 
 func (x *ClearDnsFaultsResponse) Reset() {
 	*x = ClearDnsFaultsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[45]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3297,7 +3395,7 @@ func (x *ClearDnsFaultsResponse) String() string {
 func (*ClearDnsFaultsResponse) ProtoMessage() {}
 
 func (x *ClearDnsFaultsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[45]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3310,7 +3408,7 @@ func (x *ClearDnsFaultsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearDnsFaultsResponse.ProtoReflect.Descriptor instead.
 func (*ClearDnsFaultsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{45}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ClearDnsFaultsResponse) GetCleared() []*DnsFault {
@@ -3348,7 +3446,7 @@ type EnsureClientRequest struct {
 
 func (x *EnsureClientRequest) Reset() {
 	*x = EnsureClientRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[46]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3360,7 +3458,7 @@ func (x *EnsureClientRequest) String() string {
 func (*EnsureClientRequest) ProtoMessage() {}
 
 func (x *EnsureClientRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[46]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3373,7 +3471,7 @@ func (x *EnsureClientRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnsureClientRequest.ProtoReflect.Descriptor instead.
 func (*EnsureClientRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{46}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *EnsureClientRequest) GetAccount() string {
@@ -3476,7 +3574,7 @@ type EnsureClientResponse struct {
 
 func (x *EnsureClientResponse) Reset() {
 	*x = EnsureClientResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[47]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3488,7 +3586,7 @@ func (x *EnsureClientResponse) String() string {
 func (*EnsureClientResponse) ProtoMessage() {}
 
 func (x *EnsureClientResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[47]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3501,7 +3599,7 @@ func (x *EnsureClientResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnsureClientResponse.ProtoReflect.Descriptor instead.
 func (*EnsureClientResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{47}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *EnsureClientResponse) GetNetworkInterfaceId() string {
@@ -3636,7 +3734,7 @@ type RealNetwork struct {
 
 func (x *RealNetwork) Reset() {
 	*x = RealNetwork{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[48]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3648,7 +3746,7 @@ func (x *RealNetwork) String() string {
 func (*RealNetwork) ProtoMessage() {}
 
 func (x *RealNetwork) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[48]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3661,7 +3759,7 @@ func (x *RealNetwork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RealNetwork.ProtoReflect.Descriptor instead.
 func (*RealNetwork) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{48}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *RealNetwork) GetResolvers() []string {
@@ -3692,7 +3790,7 @@ type EnsureFunctionSessionRequest struct {
 
 func (x *EnsureFunctionSessionRequest) Reset() {
 	*x = EnsureFunctionSessionRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[49]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3704,7 +3802,7 @@ func (x *EnsureFunctionSessionRequest) String() string {
 func (*EnsureFunctionSessionRequest) ProtoMessage() {}
 
 func (x *EnsureFunctionSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[49]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3717,7 +3815,7 @@ func (x *EnsureFunctionSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnsureFunctionSessionRequest.ProtoReflect.Descriptor instead.
 func (*EnsureFunctionSessionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{49}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *EnsureFunctionSessionRequest) GetFunctionName() string {
@@ -3756,7 +3854,7 @@ type EnsureFunctionSessionResponse struct {
 
 func (x *EnsureFunctionSessionResponse) Reset() {
 	*x = EnsureFunctionSessionResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[50]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3768,7 +3866,7 @@ func (x *EnsureFunctionSessionResponse) String() string {
 func (*EnsureFunctionSessionResponse) ProtoMessage() {}
 
 func (x *EnsureFunctionSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[50]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3781,7 +3879,7 @@ func (x *EnsureFunctionSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnsureFunctionSessionResponse.ProtoReflect.Descriptor instead.
 func (*EnsureFunctionSessionResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{50}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *EnsureFunctionSessionResponse) GetAccessKeyId() string {
@@ -3826,7 +3924,7 @@ type RouteFunctionCallRequest struct {
 
 func (x *RouteFunctionCallRequest) Reset() {
 	*x = RouteFunctionCallRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[51]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3838,7 +3936,7 @@ func (x *RouteFunctionCallRequest) String() string {
 func (*RouteFunctionCallRequest) ProtoMessage() {}
 
 func (x *RouteFunctionCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[51]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3851,7 +3949,7 @@ func (x *RouteFunctionCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteFunctionCallRequest.ProtoReflect.Descriptor instead.
 func (*RouteFunctionCallRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{51}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *RouteFunctionCallRequest) GetFunction() string {
@@ -3898,7 +3996,7 @@ type RouteFunctionCallResponse struct {
 
 func (x *RouteFunctionCallResponse) Reset() {
 	*x = RouteFunctionCallResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[52]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3910,7 +4008,7 @@ func (x *RouteFunctionCallResponse) String() string {
 func (*RouteFunctionCallResponse) ProtoMessage() {}
 
 func (x *RouteFunctionCallResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[52]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3923,7 +4021,7 @@ func (x *RouteFunctionCallResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteFunctionCallResponse.ProtoReflect.Descriptor instead.
 func (*RouteFunctionCallResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{52}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RouteFunctionCallResponse) GetStopped() bool {
@@ -3963,7 +4061,7 @@ type CreateInstanceSessionRequest struct {
 
 func (x *CreateInstanceSessionRequest) Reset() {
 	*x = CreateInstanceSessionRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[53]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3975,7 +4073,7 @@ func (x *CreateInstanceSessionRequest) String() string {
 func (*CreateInstanceSessionRequest) ProtoMessage() {}
 
 func (x *CreateInstanceSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[53]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3988,7 +4086,7 @@ func (x *CreateInstanceSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateInstanceSessionRequest.ProtoReflect.Descriptor instead.
 func (*CreateInstanceSessionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{53}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *CreateInstanceSessionRequest) GetInstanceId() string {
@@ -4014,7 +4112,7 @@ type CreateInstanceSessionResponse struct {
 
 func (x *CreateInstanceSessionResponse) Reset() {
 	*x = CreateInstanceSessionResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[54]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4026,7 +4124,7 @@ func (x *CreateInstanceSessionResponse) String() string {
 func (*CreateInstanceSessionResponse) ProtoMessage() {}
 
 func (x *CreateInstanceSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[54]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4039,7 +4137,7 @@ func (x *CreateInstanceSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateInstanceSessionResponse.ProtoReflect.Descriptor instead.
 func (*CreateInstanceSessionResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{54}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *CreateInstanceSessionResponse) GetAccessKeyId() string {
@@ -4088,7 +4186,7 @@ type AddressMapping struct {
 
 func (x *AddressMapping) Reset() {
 	*x = AddressMapping{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[55]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4100,7 +4198,7 @@ func (x *AddressMapping) String() string {
 func (*AddressMapping) ProtoMessage() {}
 
 func (x *AddressMapping) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[55]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4113,7 +4211,7 @@ func (x *AddressMapping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressMapping.ProtoReflect.Descriptor instead.
 func (*AddressMapping) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{55}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *AddressMapping) GetVpc() string {
@@ -4155,7 +4253,7 @@ type KeepServerRequest struct {
 
 func (x *KeepServerRequest) Reset() {
 	*x = KeepServerRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[56]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4167,7 +4265,7 @@ func (x *KeepServerRequest) String() string {
 func (*KeepServerRequest) ProtoMessage() {}
 
 func (x *KeepServerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[56]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4180,7 +4278,7 @@ func (x *KeepServerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepServerRequest.ProtoReflect.Descriptor instead.
 func (*KeepServerRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{56}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *KeepServerRequest) GetVpc() string {
@@ -4258,7 +4356,7 @@ type KeepServerResponse struct {
 
 func (x *KeepServerResponse) Reset() {
 	*x = KeepServerResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[57]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4270,7 +4368,7 @@ func (x *KeepServerResponse) String() string {
 func (*KeepServerResponse) ProtoMessage() {}
 
 func (x *KeepServerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[57]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4283,7 +4381,7 @@ func (x *KeepServerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepServerResponse.ProtoReflect.Descriptor instead.
 func (*KeepServerResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{57}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *KeepServerResponse) GetServer() *v11.Server {
@@ -4372,7 +4470,7 @@ type ClientDecision struct {
 
 func (x *ClientDecision) Reset() {
 	*x = ClientDecision{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[58]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4384,7 +4482,7 @@ func (x *ClientDecision) String() string {
 func (*ClientDecision) ProtoMessage() {}
 
 func (x *ClientDecision) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[58]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4397,7 +4495,7 @@ func (x *ClientDecision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientDecision.ProtoReflect.Descriptor instead.
 func (*ClientDecision) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{58}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ClientDecision) GetBindAddress() string {
@@ -4449,7 +4547,7 @@ type RemoteClient struct {
 
 func (x *RemoteClient) Reset() {
 	*x = RemoteClient{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[59]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4461,7 +4559,7 @@ func (x *RemoteClient) String() string {
 func (*RemoteClient) ProtoMessage() {}
 
 func (x *RemoteClient) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[59]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4474,7 +4572,7 @@ func (x *RemoteClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoteClient.ProtoReflect.Descriptor instead.
 func (*RemoteClient) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{59}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *RemoteClient) GetAddress() string {
@@ -4511,7 +4609,7 @@ type Ingress struct {
 
 func (x *Ingress) Reset() {
 	*x = Ingress{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[60]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4523,7 +4621,7 @@ func (x *Ingress) String() string {
 func (*Ingress) ProtoMessage() {}
 
 func (x *Ingress) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[60]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4536,7 +4634,7 @@ func (x *Ingress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ingress.ProtoReflect.Descriptor instead.
 func (*Ingress) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{60}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Ingress) GetFromPort() uint32 {
@@ -4570,7 +4668,7 @@ type RemoveServerRequest struct {
 
 func (x *RemoveServerRequest) Reset() {
 	*x = RemoveServerRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[61]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4582,7 +4680,7 @@ func (x *RemoveServerRequest) String() string {
 func (*RemoveServerRequest) ProtoMessage() {}
 
 func (x *RemoveServerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[61]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4595,7 +4693,7 @@ func (x *RemoveServerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveServerRequest.ProtoReflect.Descriptor instead.
 func (*RemoveServerRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{61}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RemoveServerRequest) GetVpc() string {
@@ -4621,7 +4719,7 @@ type RemoveServerResponse struct {
 
 func (x *RemoveServerResponse) Reset() {
 	*x = RemoveServerResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[62]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4633,7 +4731,7 @@ func (x *RemoveServerResponse) String() string {
 func (*RemoveServerResponse) ProtoMessage() {}
 
 func (x *RemoveServerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[62]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4646,7 +4744,7 @@ func (x *RemoveServerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveServerResponse.ProtoReflect.Descriptor instead.
 func (*RemoveServerResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{62}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *RemoveServerResponse) GetIndex() uint64 {
@@ -4666,7 +4764,7 @@ type ListServersRequest struct {
 
 func (x *ListServersRequest) Reset() {
 	*x = ListServersRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[63]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4678,7 +4776,7 @@ func (x *ListServersRequest) String() string {
 func (*ListServersRequest) ProtoMessage() {}
 
 func (x *ListServersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[63]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4691,7 +4789,7 @@ func (x *ListServersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServersRequest.ProtoReflect.Descriptor instead.
 func (*ListServersRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{63}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ListServersRequest) GetVpc() string {
@@ -4710,7 +4808,7 @@ type ListServersResponse struct {
 
 func (x *ListServersResponse) Reset() {
 	*x = ListServersResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[64]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4722,7 +4820,7 @@ func (x *ListServersResponse) String() string {
 func (*ListServersResponse) ProtoMessage() {}
 
 func (x *ListServersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[64]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4735,7 +4833,7 @@ func (x *ListServersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServersResponse.ProtoReflect.Descriptor instead.
 func (*ListServersResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{64}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ListServersResponse) GetServers() []*v11.Server {
@@ -4755,7 +4853,7 @@ type ExplainDecisionRequest struct {
 
 func (x *ExplainDecisionRequest) Reset() {
 	*x = ExplainDecisionRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[65]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4767,7 +4865,7 @@ func (x *ExplainDecisionRequest) String() string {
 func (*ExplainDecisionRequest) ProtoMessage() {}
 
 func (x *ExplainDecisionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[65]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4780,7 +4878,7 @@ func (x *ExplainDecisionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainDecisionRequest.ProtoReflect.Descriptor instead.
 func (*ExplainDecisionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{65}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ExplainDecisionRequest) GetId() string {
@@ -4799,7 +4897,7 @@ type ExplainDecisionResponse struct {
 
 func (x *ExplainDecisionResponse) Reset() {
 	*x = ExplainDecisionResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[66]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4811,7 +4909,7 @@ func (x *ExplainDecisionResponse) String() string {
 func (*ExplainDecisionResponse) ProtoMessage() {}
 
 func (x *ExplainDecisionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[66]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4824,7 +4922,7 @@ func (x *ExplainDecisionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainDecisionResponse.ProtoReflect.Descriptor instead.
 func (*ExplainDecisionResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{66}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ExplainDecisionResponse) GetDecision() *v12.Decision {
@@ -4844,7 +4942,7 @@ type ListDecisionsRequest struct {
 
 func (x *ListDecisionsRequest) Reset() {
 	*x = ListDecisionsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[67]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4856,7 +4954,7 @@ func (x *ListDecisionsRequest) String() string {
 func (*ListDecisionsRequest) ProtoMessage() {}
 
 func (x *ListDecisionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[67]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4869,7 +4967,7 @@ func (x *ListDecisionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDecisionsRequest.ProtoReflect.Descriptor instead.
 func (*ListDecisionsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{67}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ListDecisionsRequest) GetQuery() *v12.DecisionQuery {
@@ -4891,7 +4989,7 @@ type ListDecisionsResponse struct {
 
 func (x *ListDecisionsResponse) Reset() {
 	*x = ListDecisionsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[68]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4903,7 +5001,7 @@ func (x *ListDecisionsResponse) String() string {
 func (*ListDecisionsResponse) ProtoMessage() {}
 
 func (x *ListDecisionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[68]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4916,7 +5014,7 @@ func (x *ListDecisionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDecisionsResponse.ProtoReflect.Descriptor instead.
 func (*ListDecisionsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{68}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ListDecisionsResponse) GetDecisions() []*v12.Decision {
@@ -4943,7 +5041,7 @@ type TryPolicyRequest struct {
 
 func (x *TryPolicyRequest) Reset() {
 	*x = TryPolicyRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[69]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4955,7 +5053,7 @@ func (x *TryPolicyRequest) String() string {
 func (*TryPolicyRequest) ProtoMessage() {}
 
 func (x *TryPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[69]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4968,7 +5066,7 @@ func (x *TryPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TryPolicyRequest.ProtoReflect.Descriptor instead.
 func (*TryPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{69}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *TryPolicyRequest) GetTrial() *v12.PolicyTrial {
@@ -4989,7 +5087,7 @@ type TryPolicyResponse struct {
 
 func (x *TryPolicyResponse) Reset() {
 	*x = TryPolicyResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[70]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5001,7 +5099,7 @@ func (x *TryPolicyResponse) String() string {
 func (*TryPolicyResponse) ProtoMessage() {}
 
 func (x *TryPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[70]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5014,7 +5112,7 @@ func (x *TryPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TryPolicyResponse.ProtoReflect.Descriptor instead.
 func (*TryPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{70}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *TryPolicyResponse) GetResult() *v12.TrialResult {
@@ -5043,7 +5141,7 @@ type GetCanaryCountsRequest struct {
 
 func (x *GetCanaryCountsRequest) Reset() {
 	*x = GetCanaryCountsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[71]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5055,7 +5153,7 @@ func (x *GetCanaryCountsRequest) String() string {
 func (*GetCanaryCountsRequest) ProtoMessage() {}
 
 func (x *GetCanaryCountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[71]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5068,7 +5166,7 @@ func (x *GetCanaryCountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCanaryCountsRequest.ProtoReflect.Descriptor instead.
 func (*GetCanaryCountsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{71}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *GetCanaryCountsRequest) GetQuery() *v12.CanaryQuery {
@@ -5095,7 +5193,7 @@ type AccessComparison struct {
 
 func (x *AccessComparison) Reset() {
 	*x = AccessComparison{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5107,7 +5205,7 @@ func (x *AccessComparison) String() string {
 func (*AccessComparison) ProtoMessage() {}
 
 func (x *AccessComparison) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5120,7 +5218,7 @@ func (x *AccessComparison) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessComparison.ProtoReflect.Descriptor instead.
 func (*AccessComparison) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{72}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *AccessComparison) GetDoubts() []*Doubt {
@@ -5146,7 +5244,7 @@ type GetCanaryCountsResponse struct {
 
 func (x *GetCanaryCountsResponse) Reset() {
 	*x = GetCanaryCountsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5158,7 +5256,7 @@ func (x *GetCanaryCountsResponse) String() string {
 func (*GetCanaryCountsResponse) ProtoMessage() {}
 
 func (x *GetCanaryCountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5171,7 +5269,7 @@ func (x *GetCanaryCountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCanaryCountsResponse.ProtoReflect.Descriptor instead.
 func (*GetCanaryCountsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{73}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *GetCanaryCountsResponse) GetEdges() map[string]*v12.CanaryCounts {
@@ -5217,7 +5315,7 @@ type ReadRequestsRequest struct {
 
 func (x *ReadRequestsRequest) Reset() {
 	*x = ReadRequestsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5229,7 +5327,7 @@ func (x *ReadRequestsRequest) String() string {
 func (*ReadRequestsRequest) ProtoMessage() {}
 
 func (x *ReadRequestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5242,7 +5340,7 @@ func (x *ReadRequestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadRequestsRequest.ProtoReflect.Descriptor instead.
 func (*ReadRequestsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{74}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ReadRequestsRequest) GetCursor() []byte {
@@ -5285,7 +5383,7 @@ type ReadRequestsResponse struct {
 
 func (x *ReadRequestsResponse) Reset() {
 	*x = ReadRequestsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5297,7 +5395,7 @@ func (x *ReadRequestsResponse) String() string {
 func (*ReadRequestsResponse) ProtoMessage() {}
 
 func (x *ReadRequestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5310,7 +5408,7 @@ func (x *ReadRequestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadRequestsResponse.ProtoReflect.Descriptor instead.
 func (*ReadRequestsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{75}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ReadRequestsResponse) GetCursor() []byte {
@@ -5380,7 +5478,7 @@ type ServedRequest struct {
 
 func (x *ServedRequest) Reset() {
 	*x = ServedRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5392,7 +5490,7 @@ func (x *ServedRequest) String() string {
 func (*ServedRequest) ProtoMessage() {}
 
 func (x *ServedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5405,7 +5503,7 @@ func (x *ServedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServedRequest.ProtoReflect.Descriptor instead.
 func (*ServedRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{76}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ServedRequest) GetMethod() string {
@@ -5542,7 +5640,7 @@ type GetTrafficRequest struct {
 
 func (x *GetTrafficRequest) Reset() {
 	*x = GetTrafficRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5554,7 +5652,7 @@ func (x *GetTrafficRequest) String() string {
 func (*GetTrafficRequest) ProtoMessage() {}
 
 func (x *GetTrafficRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5567,7 +5665,7 @@ func (x *GetTrafficRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTrafficRequest.ProtoReflect.Descriptor instead.
 func (*GetTrafficRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{77}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{78}
 }
 
 type GetTrafficResponse struct {
@@ -5581,7 +5679,7 @@ type GetTrafficResponse struct {
 
 func (x *GetTrafficResponse) Reset() {
 	*x = GetTrafficResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5593,7 +5691,7 @@ func (x *GetTrafficResponse) String() string {
 func (*GetTrafficResponse) ProtoMessage() {}
 
 func (x *GetTrafficResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5606,7 +5704,7 @@ func (x *GetTrafficResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTrafficResponse.ProtoReflect.Descriptor instead.
 func (*GetTrafficResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{78}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *GetTrafficResponse) GetTraffic() *v12.Traffic {
@@ -5633,7 +5731,7 @@ type ReadLogsRequest struct {
 
 func (x *ReadLogsRequest) Reset() {
 	*x = ReadLogsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5645,7 +5743,7 @@ func (x *ReadLogsRequest) String() string {
 func (*ReadLogsRequest) ProtoMessage() {}
 
 func (x *ReadLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5658,7 +5756,7 @@ func (x *ReadLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogsRequest.ProtoReflect.Descriptor instead.
 func (*ReadLogsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{79}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ReadLogsRequest) GetQuery() *v12.LogQuery {
@@ -5682,7 +5780,7 @@ type ReadLogsResponse struct {
 
 func (x *ReadLogsResponse) Reset() {
 	*x = ReadLogsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5694,7 +5792,7 @@ func (x *ReadLogsResponse) String() string {
 func (*ReadLogsResponse) ProtoMessage() {}
 
 func (x *ReadLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5707,7 +5805,7 @@ func (x *ReadLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogsResponse.ProtoReflect.Descriptor instead.
 func (*ReadLogsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{80}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ReadLogsResponse) GetPages() map[string]*v12.LogPage {
@@ -5740,7 +5838,7 @@ type ExplainNameRequest struct {
 
 func (x *ExplainNameRequest) Reset() {
 	*x = ExplainNameRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5752,7 +5850,7 @@ func (x *ExplainNameRequest) String() string {
 func (*ExplainNameRequest) ProtoMessage() {}
 
 func (x *ExplainNameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5765,7 +5863,7 @@ func (x *ExplainNameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainNameRequest.ProtoReflect.Descriptor instead.
 func (*ExplainNameRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{81}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ExplainNameRequest) GetQuestion() *v13.Question {
@@ -5788,7 +5886,7 @@ type ExplainNameResponse struct {
 
 func (x *ExplainNameResponse) Reset() {
 	*x = ExplainNameResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5800,7 +5898,7 @@ func (x *ExplainNameResponse) String() string {
 func (*ExplainNameResponse) ProtoMessage() {}
 
 func (x *ExplainNameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5813,7 +5911,7 @@ func (x *ExplainNameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainNameResponse.ProtoReflect.Descriptor instead.
 func (*ExplainNameResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{82}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ExplainNameResponse) GetCauses() []string {
@@ -5850,7 +5948,7 @@ type NameServer struct {
 
 func (x *NameServer) Reset() {
 	*x = NameServer{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5862,7 +5960,7 @@ func (x *NameServer) String() string {
 func (*NameServer) ProtoMessage() {}
 
 func (x *NameServer) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5875,7 +5973,7 @@ func (x *NameServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameServer.ProtoReflect.Descriptor instead.
 func (*NameServer) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{83}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *NameServer) GetId() string {
@@ -5934,7 +6032,7 @@ type ExplainConnectionRequest struct {
 
 func (x *ExplainConnectionRequest) Reset() {
 	*x = ExplainConnectionRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5946,7 +6044,7 @@ func (x *ExplainConnectionRequest) String() string {
 func (*ExplainConnectionRequest) ProtoMessage() {}
 
 func (x *ExplainConnectionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5959,7 +6057,7 @@ func (x *ExplainConnectionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainConnectionRequest.ProtoReflect.Descriptor instead.
 func (*ExplainConnectionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{84}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ExplainConnectionRequest) GetClient() string {
@@ -6076,7 +6174,7 @@ type ExplainConnectionResponse struct {
 
 func (x *ExplainConnectionResponse) Reset() {
 	*x = ExplainConnectionResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6088,7 +6186,7 @@ func (x *ExplainConnectionResponse) String() string {
 func (*ExplainConnectionResponse) ProtoMessage() {}
 
 func (x *ExplainConnectionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6101,7 +6199,7 @@ func (x *ExplainConnectionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainConnectionResponse.ProtoReflect.Descriptor instead.
 func (*ExplainConnectionResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{85}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ExplainConnectionResponse) GetPaths() []*ConnectionPath {
@@ -6168,7 +6266,7 @@ type Doubt struct {
 
 func (x *Doubt) Reset() {
 	*x = Doubt{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6180,7 +6278,7 @@ func (x *Doubt) String() string {
 func (*Doubt) ProtoMessage() {}
 
 func (x *Doubt) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6193,7 +6291,7 @@ func (x *Doubt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Doubt.ProtoReflect.Descriptor instead.
 func (*Doubt) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{86}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Doubt) GetName() string {
@@ -6244,7 +6342,7 @@ type Survey struct {
 
 func (x *Survey) Reset() {
 	*x = Survey{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6256,7 +6354,7 @@ func (x *Survey) String() string {
 func (*Survey) ProtoMessage() {}
 
 func (x *Survey) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6269,7 +6367,7 @@ func (x *Survey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survey.ProtoReflect.Descriptor instead.
 func (*Survey) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{87}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Survey) GetDependencies() []*Dependency {
@@ -6359,7 +6457,7 @@ type SurveyedSubnet struct {
 
 func (x *SurveyedSubnet) Reset() {
 	*x = SurveyedSubnet{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6371,7 +6469,7 @@ func (x *SurveyedSubnet) String() string {
 func (*SurveyedSubnet) ProtoMessage() {}
 
 func (x *SurveyedSubnet) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6384,7 +6482,7 @@ func (x *SurveyedSubnet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyedSubnet.ProtoReflect.Descriptor instead.
 func (*SurveyedSubnet) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{88}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *SurveyedSubnet) GetId() string {
@@ -6432,7 +6530,7 @@ type Dependency struct {
 
 func (x *Dependency) Reset() {
 	*x = Dependency{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6444,7 +6542,7 @@ func (x *Dependency) String() string {
 func (*Dependency) ProtoMessage() {}
 
 func (x *Dependency) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6457,7 +6555,7 @@ func (x *Dependency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dependency.ProtoReflect.Descriptor instead.
 func (*Dependency) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{89}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *Dependency) GetKind() DependencyKind {
@@ -6573,7 +6671,7 @@ type ConnectionPath struct {
 
 func (x *ConnectionPath) Reset() {
 	*x = ConnectionPath{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6585,7 +6683,7 @@ func (x *ConnectionPath) String() string {
 func (*ConnectionPath) ProtoMessage() {}
 
 func (x *ConnectionPath) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6598,7 +6696,7 @@ func (x *ConnectionPath) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectionPath.ProtoReflect.Descriptor instead.
 func (*ConnectionPath) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{90}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ConnectionPath) GetSource() string {
@@ -6675,7 +6773,7 @@ type Hop struct {
 
 func (x *Hop) Reset() {
 	*x = Hop{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6687,7 +6785,7 @@ func (x *Hop) String() string {
 func (*Hop) ProtoMessage() {}
 
 func (x *Hop) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6700,7 +6798,7 @@ func (x *Hop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hop.ProtoReflect.Descriptor instead.
 func (*Hop) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{91}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Hop) GetKind() string {
@@ -6760,7 +6858,7 @@ type ListLabelsRequest struct {
 
 func (x *ListLabelsRequest) Reset() {
 	*x = ListLabelsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6772,7 +6870,7 @@ func (x *ListLabelsRequest) String() string {
 func (*ListLabelsRequest) ProtoMessage() {}
 
 func (x *ListLabelsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6785,7 +6883,7 @@ func (x *ListLabelsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLabelsRequest.ProtoReflect.Descriptor instead.
 func (*ListLabelsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{92}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{93}
 }
 
 type ListLabelsResponse struct {
@@ -6797,7 +6895,7 @@ type ListLabelsResponse struct {
 
 func (x *ListLabelsResponse) Reset() {
 	*x = ListLabelsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6809,7 +6907,7 @@ func (x *ListLabelsResponse) String() string {
 func (*ListLabelsResponse) ProtoMessage() {}
 
 func (x *ListLabelsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6822,7 +6920,7 @@ func (x *ListLabelsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLabelsResponse.ProtoReflect.Descriptor instead.
 func (*ListLabelsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{93}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ListLabelsResponse) GetLabels() []*Label {
@@ -6851,7 +6949,7 @@ type Label struct {
 
 func (x *Label) Reset() {
 	*x = Label{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6863,7 +6961,7 @@ func (x *Label) String() string {
 func (*Label) ProtoMessage() {}
 
 func (x *Label) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6876,7 +6974,7 @@ func (x *Label) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Label.ProtoReflect.Descriptor instead.
 func (*Label) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{94}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *Label) GetKind() string {
@@ -6924,7 +7022,7 @@ type ListWarningsRequest struct {
 
 func (x *ListWarningsRequest) Reset() {
 	*x = ListWarningsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6936,7 +7034,7 @@ func (x *ListWarningsRequest) String() string {
 func (*ListWarningsRequest) ProtoMessage() {}
 
 func (x *ListWarningsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6949,7 +7047,7 @@ func (x *ListWarningsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWarningsRequest.ProtoReflect.Descriptor instead.
 func (*ListWarningsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{95}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ListWarningsRequest) GetWithGaps() bool {
@@ -6972,7 +7070,7 @@ type ListWarningsResponse struct {
 
 func (x *ListWarningsResponse) Reset() {
 	*x = ListWarningsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6984,7 +7082,7 @@ func (x *ListWarningsResponse) String() string {
 func (*ListWarningsResponse) ProtoMessage() {}
 
 func (x *ListWarningsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6997,7 +7095,7 @@ func (x *ListWarningsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWarningsResponse.ProtoReflect.Descriptor instead.
 func (*ListWarningsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{96}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ListWarningsResponse) GetWarnings() []*Warning {
@@ -7037,7 +7135,7 @@ type Warning struct {
 
 func (x *Warning) Reset() {
 	*x = Warning{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7049,7 +7147,7 @@ func (x *Warning) String() string {
 func (*Warning) ProtoMessage() {}
 
 func (x *Warning) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7062,7 +7160,7 @@ func (x *Warning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Warning.ProtoReflect.Descriptor instead.
 func (*Warning) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{97}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Warning) GetKind() string {
@@ -7121,7 +7219,7 @@ type FollowDnsChangesRequest struct {
 
 func (x *FollowDnsChangesRequest) Reset() {
 	*x = FollowDnsChangesRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7133,7 +7231,7 @@ func (x *FollowDnsChangesRequest) String() string {
 func (*FollowDnsChangesRequest) ProtoMessage() {}
 
 func (x *FollowDnsChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7146,7 +7244,7 @@ func (x *FollowDnsChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowDnsChangesRequest.ProtoReflect.Descriptor instead.
 func (*FollowDnsChangesRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{98}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *FollowDnsChangesRequest) GetSubject() string {
@@ -7182,7 +7280,7 @@ type FollowDnsChangesResponse struct {
 
 func (x *FollowDnsChangesResponse) Reset() {
 	*x = FollowDnsChangesResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7194,7 +7292,7 @@ func (x *FollowDnsChangesResponse) String() string {
 func (*FollowDnsChangesResponse) ProtoMessage() {}
 
 func (x *FollowDnsChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7207,7 +7305,7 @@ func (x *FollowDnsChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowDnsChangesResponse.ProtoReflect.Descriptor instead.
 func (*FollowDnsChangesResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{99}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *FollowDnsChangesResponse) GetChanges() []*DnsChangeStatus {
@@ -7249,7 +7347,7 @@ type NameServerProgress struct {
 
 func (x *NameServerProgress) Reset() {
 	*x = NameServerProgress{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7261,7 +7359,7 @@ func (x *NameServerProgress) String() string {
 func (*NameServerProgress) ProtoMessage() {}
 
 func (x *NameServerProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7274,7 +7372,7 @@ func (x *NameServerProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameServerProgress.ProtoReflect.Descriptor instead.
 func (*NameServerProgress) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{100}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *NameServerProgress) GetId() string {
@@ -7299,7 +7397,7 @@ type ResetRequest struct {
 
 func (x *ResetRequest) Reset() {
 	*x = ResetRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[101]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7311,7 +7409,7 @@ func (x *ResetRequest) String() string {
 func (*ResetRequest) ProtoMessage() {}
 
 func (x *ResetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[101]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7324,7 +7422,7 @@ func (x *ResetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRequest.ProtoReflect.Descriptor instead.
 func (*ResetRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{101}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{102}
 }
 
 type ResetResponse struct {
@@ -7336,7 +7434,7 @@ type ResetResponse struct {
 
 func (x *ResetResponse) Reset() {
 	*x = ResetResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[102]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7348,7 +7446,7 @@ func (x *ResetResponse) String() string {
 func (*ResetResponse) ProtoMessage() {}
 
 func (x *ResetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[102]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7361,7 +7459,7 @@ func (x *ResetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetResponse.ProtoReflect.Descriptor instead.
 func (*ResetResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{102}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ResetResponse) GetIndex() uint64 {
@@ -7392,7 +7490,7 @@ type ListAuditEventsRequest struct {
 
 func (x *ListAuditEventsRequest) Reset() {
 	*x = ListAuditEventsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[103]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7404,7 +7502,7 @@ func (x *ListAuditEventsRequest) String() string {
 func (*ListAuditEventsRequest) ProtoMessage() {}
 
 func (x *ListAuditEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[103]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7417,7 +7515,7 @@ func (x *ListAuditEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditEventsRequest.ProtoReflect.Descriptor instead.
 func (*ListAuditEventsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{103}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ListAuditEventsRequest) GetAfter() string {
@@ -7475,7 +7573,7 @@ type ListAuditEventsResponse struct {
 
 func (x *ListAuditEventsResponse) Reset() {
 	*x = ListAuditEventsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[104]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7487,7 +7585,7 @@ func (x *ListAuditEventsResponse) String() string {
 func (*ListAuditEventsResponse) ProtoMessage() {}
 
 func (x *ListAuditEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[104]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7500,7 +7598,7 @@ func (x *ListAuditEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditEventsResponse.ProtoReflect.Descriptor instead.
 func (*ListAuditEventsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{104}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ListAuditEventsResponse) GetEvents() []*AuditEvent {
@@ -7547,7 +7645,7 @@ type AuditEvent struct {
 
 func (x *AuditEvent) Reset() {
 	*x = AuditEvent{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[105]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7559,7 +7657,7 @@ func (x *AuditEvent) String() string {
 func (*AuditEvent) ProtoMessage() {}
 
 func (x *AuditEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[105]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7572,7 +7670,7 @@ func (x *AuditEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEvent.ProtoReflect.Descriptor instead.
 func (*AuditEvent) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{105}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *AuditEvent) GetId() string {
@@ -7689,7 +7787,7 @@ type AuditChange struct {
 
 func (x *AuditChange) Reset() {
 	*x = AuditChange{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[106]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7701,7 +7799,7 @@ func (x *AuditChange) String() string {
 func (*AuditChange) ProtoMessage() {}
 
 func (x *AuditChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[106]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7714,7 +7812,7 @@ func (x *AuditChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditChange.ProtoReflect.Descriptor instead.
 func (*AuditChange) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{106}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *AuditChange) GetType() string {
@@ -7769,7 +7867,7 @@ type CreateAccountRequest struct {
 
 func (x *CreateAccountRequest) Reset() {
 	*x = CreateAccountRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[107]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7781,7 +7879,7 @@ func (x *CreateAccountRequest) String() string {
 func (*CreateAccountRequest) ProtoMessage() {}
 
 func (x *CreateAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[107]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7794,7 +7892,7 @@ func (x *CreateAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAccountRequest.ProtoReflect.Descriptor instead.
 func (*CreateAccountRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{107}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *CreateAccountRequest) GetId() string {
@@ -7822,7 +7920,7 @@ type CreateAccountResponse struct {
 
 func (x *CreateAccountResponse) Reset() {
 	*x = CreateAccountResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[108]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7834,7 +7932,7 @@ func (x *CreateAccountResponse) String() string {
 func (*CreateAccountResponse) ProtoMessage() {}
 
 func (x *CreateAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[108]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7847,7 +7945,7 @@ func (x *CreateAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAccountResponse.ProtoReflect.Descriptor instead.
 func (*CreateAccountResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{108}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *CreateAccountResponse) GetAccount() *Account {
@@ -7879,7 +7977,7 @@ type CreateConsoleLinkRequest struct {
 
 func (x *CreateConsoleLinkRequest) Reset() {
 	*x = CreateConsoleLinkRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[109]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7891,7 +7989,7 @@ func (x *CreateConsoleLinkRequest) String() string {
 func (*CreateConsoleLinkRequest) ProtoMessage() {}
 
 func (x *CreateConsoleLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[109]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7904,7 +8002,7 @@ func (x *CreateConsoleLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateConsoleLinkRequest.ProtoReflect.Descriptor instead.
 func (*CreateConsoleLinkRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{109}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{110}
 }
 
 type CreateConsoleLinkResponse struct {
@@ -7918,7 +8016,7 @@ type CreateConsoleLinkResponse struct {
 
 func (x *CreateConsoleLinkResponse) Reset() {
 	*x = CreateConsoleLinkResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[110]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7930,7 +8028,7 @@ func (x *CreateConsoleLinkResponse) String() string {
 func (*CreateConsoleLinkResponse) ProtoMessage() {}
 
 func (x *CreateConsoleLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[110]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7943,7 +8041,7 @@ func (x *CreateConsoleLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateConsoleLinkResponse.ProtoReflect.Descriptor instead.
 func (*CreateConsoleLinkResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{110}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *CreateConsoleLinkResponse) GetToken() string {
@@ -7969,7 +8067,7 @@ type UseConsoleLinkRequest struct {
 
 func (x *UseConsoleLinkRequest) Reset() {
 	*x = UseConsoleLinkRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[111]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7981,7 +8079,7 @@ func (x *UseConsoleLinkRequest) String() string {
 func (*UseConsoleLinkRequest) ProtoMessage() {}
 
 func (x *UseConsoleLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[111]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7994,7 +8092,7 @@ func (x *UseConsoleLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseConsoleLinkRequest.ProtoReflect.Descriptor instead.
 func (*UseConsoleLinkRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{111}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *UseConsoleLinkRequest) GetToken() string {
@@ -8012,7 +8110,7 @@ type UseConsoleLinkResponse struct {
 
 func (x *UseConsoleLinkResponse) Reset() {
 	*x = UseConsoleLinkResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[112]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8024,7 +8122,7 @@ func (x *UseConsoleLinkResponse) String() string {
 func (*UseConsoleLinkResponse) ProtoMessage() {}
 
 func (x *UseConsoleLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[112]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8037,7 +8135,7 @@ func (x *UseConsoleLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseConsoleLinkResponse.ProtoReflect.Descriptor instead.
 func (*UseConsoleLinkResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{112}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{113}
 }
 
 type ListAccountsRequest struct {
@@ -8048,7 +8146,7 @@ type ListAccountsRequest struct {
 
 func (x *ListAccountsRequest) Reset() {
 	*x = ListAccountsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[113]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8060,7 +8158,7 @@ func (x *ListAccountsRequest) String() string {
 func (*ListAccountsRequest) ProtoMessage() {}
 
 func (x *ListAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[113]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8073,7 +8171,7 @@ func (x *ListAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ListAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{113}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{114}
 }
 
 type ListAccountsResponse struct {
@@ -8086,7 +8184,7 @@ type ListAccountsResponse struct {
 
 func (x *ListAccountsResponse) Reset() {
 	*x = ListAccountsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[114]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8098,7 +8196,7 @@ func (x *ListAccountsResponse) String() string {
 func (*ListAccountsResponse) ProtoMessage() {}
 
 func (x *ListAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[114]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8111,7 +8209,7 @@ func (x *ListAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ListAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{114}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ListAccountsResponse) GetAccounts() []*Account {
@@ -8138,7 +8236,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[115]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8150,7 +8248,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[115]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8163,7 +8261,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{115}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *Account) GetId() string {
@@ -8223,7 +8321,7 @@ type HashStateRequest struct {
 
 func (x *HashStateRequest) Reset() {
 	*x = HashStateRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[116]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8235,7 +8333,7 @@ func (x *HashStateRequest) String() string {
 func (*HashStateRequest) ProtoMessage() {}
 
 func (x *HashStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[116]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8248,7 +8346,7 @@ func (x *HashStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HashStateRequest.ProtoReflect.Descriptor instead.
 func (*HashStateRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{116}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{117}
 }
 
 type HashStateResponse struct {
@@ -8261,7 +8359,7 @@ type HashStateResponse struct {
 
 func (x *HashStateResponse) Reset() {
 	*x = HashStateResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[117]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8273,7 +8371,7 @@ func (x *HashStateResponse) String() string {
 func (*HashStateResponse) ProtoMessage() {}
 
 func (x *HashStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[117]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8286,7 +8384,7 @@ func (x *HashStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HashStateResponse.ProtoReflect.Descriptor instead.
 func (*HashStateResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{117}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *HashStateResponse) GetIndex() uint64 {
@@ -8311,7 +8409,7 @@ type SaveSnapshotRequest struct {
 
 func (x *SaveSnapshotRequest) Reset() {
 	*x = SaveSnapshotRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[118]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8323,7 +8421,7 @@ func (x *SaveSnapshotRequest) String() string {
 func (*SaveSnapshotRequest) ProtoMessage() {}
 
 func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[118]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8336,7 +8434,7 @@ func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{118}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{119}
 }
 
 type SaveSnapshotResponse struct {
@@ -8348,7 +8446,7 @@ type SaveSnapshotResponse struct {
 
 func (x *SaveSnapshotResponse) Reset() {
 	*x = SaveSnapshotResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[119]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8360,7 +8458,7 @@ func (x *SaveSnapshotResponse) String() string {
 func (*SaveSnapshotResponse) ProtoMessage() {}
 
 func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[119]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8373,7 +8471,7 @@ func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{119}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *SaveSnapshotResponse) GetData() []byte {
@@ -8396,7 +8494,7 @@ type UnservedBalancer struct {
 
 func (x *UnservedBalancer) Reset() {
 	*x = UnservedBalancer{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[120]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8408,7 +8506,7 @@ func (x *UnservedBalancer) String() string {
 func (*UnservedBalancer) ProtoMessage() {}
 
 func (x *UnservedBalancer) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[120]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8421,7 +8519,7 @@ func (x *UnservedBalancer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnservedBalancer.ProtoReflect.Descriptor instead.
 func (*UnservedBalancer) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{120}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *UnservedBalancer) GetArn() string {
@@ -8467,7 +8565,7 @@ type UnservedResources struct {
 
 func (x *UnservedResources) Reset() {
 	*x = UnservedResources{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[121]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8479,7 +8577,7 @@ func (x *UnservedResources) String() string {
 func (*UnservedResources) ProtoMessage() {}
 
 func (x *UnservedResources) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[121]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8492,7 +8590,7 @@ func (x *UnservedResources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnservedResources.ProtoReflect.Descriptor instead.
 func (*UnservedResources) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{121}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *UnservedResources) GetNames() []string {
@@ -8527,9 +8625,11 @@ var File_postern_admin_v1_admin_proto protoreflect.FileDescriptor
 
 const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x1cpostern/admin/v1/admin.proto\x12\x10postern.admin.v1\x1a\x1cpostern/admin/v1/check.proto\x1a\x1bpostern/admin/v1/flow.proto\x1a\x1cpostern/aws/v1/options.proto\x1a\x1cpostern/dns/v1/explain.proto\x1a\x1cpostern/edge/v1/canary.proto\x1a\x1epostern/edge/v1/decision.proto\x1a\x19postern/edge/v1/log.proto\x1a\x1dpostern/edge/v1/traffic.proto\x1a\x1fpostern/state/v1/balancer.proto\x1a\x1cpostern/state/v1/state.proto\x1a\x1apostern/sync/v1/sync.proto\"2\n" +
+	"\x1cpostern/admin/v1/admin.proto\x12\x10postern.admin.v1\x1a\x1cpostern/admin/v1/check.proto\x1a\x1bpostern/admin/v1/flow.proto\x1a\x1cpostern/aws/v1/options.proto\x1a\x1cpostern/dns/v1/explain.proto\x1a\x1cpostern/edge/v1/canary.proto\x1a\x1epostern/edge/v1/decision.proto\x1a\x19postern/edge/v1/log.proto\x1a\x1dpostern/edge/v1/traffic.proto\x1a\x1fpostern/state/v1/balancer.proto\x1a\x1cpostern/state/v1/state.proto\x1a\x1apostern/sync/v1/sync.proto\"S\n" +
 	"\rStatusRequest\x12!\n" +
-	"\fvisible_only\x18\x01 \x01(\bR\vvisibleOnly\"\xdf\x01\n" +
+	"\fvisible_only\x18\x01 \x01(\bR\vvisibleOnly\x12\x1f\n" +
+	"\vplaces_only\x18\x02 \x01(\bR\n" +
+	"placesOnly\"\x9b\x02\n" +
 	"\x04Node\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x12\n" +
@@ -8540,7 +8640,9 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x0fmissing_content\x18\a \x01(\rR\x0emissingContent\x12\x1e\n" +
 	"\n" +
 	"divergence\x18\b \x01(\tR\n" +
-	"divergence\"\x95\x04\n" +
+	"divergence\x12:\n" +
+	"\n" +
+	"last_known\x18\t \x01(\v2\x1b.postern.admin.v1.LastKnownR\tlastKnown\"\xd1\x04\n" +
 	"\x05Place\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x0e\n" +
@@ -8561,7 +8663,9 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x10max_staleness_ms\x18\x0e \x01(\x03R\x0emaxStalenessMs\x120\n" +
 	"\x13forwarded_addresses\x18\xdc\x01 \x03(\tR\x12forwardedAddresses\x12\x13\n" +
 	"\x04host\x18\xdd\x01 \x01(\tR\x04host\x129\n" +
-	"\arefusal\x18\x0f \x01(\v2\x1f.postern.sync.v1.RefusedProcessR\arefusal\"U\n" +
+	"\arefusal\x18\x0f \x01(\v2\x1f.postern.sync.v1.RefusedProcessR\arefusal\x12:\n" +
+	"\n" +
+	"last_known\x18\x10 \x01(\v2\x1b.postern.admin.v1.LastKnownR\tlastKnown\"U\n" +
 	"\tRejection\x12\x14\n" +
 	"\x05place\x18\x01 \x01(\tR\x05place\x12\x1a\n" +
 	"\bresource\x18\x02 \x01(\tR\bresource\x12\x16\n" +
@@ -8571,7 +8675,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x05speed\x18\x02 \x01(\x01R\x05speed\x12\"\n" +
 	"\rnow_unix_nano\x18\x03 \x01(\x03R\vnowUnixNano\x12\x16\n" +
 	"\x06frozen\x18\x04 \x01(\bR\x06frozen\x122\n" +
-	"\x06faults\x18\x05 \x03(\v2\x1a.postern.admin.v1.DnsFaultR\x06faults\"\xe8\x03\n" +
+	"\x06faults\x18\x05 \x03(\v2\x1a.postern.admin.v1.DnsFaultR\x06faults\"\xa3\x04\n" +
 	"\x0eStatusResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\x12,\n" +
@@ -8583,7 +8687,12 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"cluster_id\x18\x1e \x01(\tR\tclusterId\x12,\n" +
 	"\x12restored_unix_nano\x18\x1f \x01(\x03R\x10restoredUnixNano\x129\n" +
-	"\arefused\x18  \x03(\v2\x1f.postern.sync.v1.RefusedProcessR\arefused\"X\n" +
+	"\arefused\x18  \x03(\v2\x1f.postern.sync.v1.RefusedProcessR\arefused\x12\x12\n" +
+	"\x04term\x18! \x01(\x04R\x04term\x12%\n" +
+	"\x0eplaces_unknown\x18\" \x01(\bR\rplacesUnknown\"<\n" +
+	"\tLastKnown\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x15\n" +
+	"\x06age_ms\x18\x02 \x01(\x03R\x05ageMs\"X\n" +
 	"\vWaitRequest\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x14\n" +
 	"\x05kinds\x18\x02 \x03(\tR\x05kinds\x12\x1d\n" +
@@ -9327,7 +9436,7 @@ func file_postern_admin_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_postern_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_postern_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 139)
+var file_postern_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 140)
 var file_postern_admin_v1_admin_proto_goTypes = []any{
 	(DependencyKind)(0),                   // 0: postern.admin.v1.DependencyKind
 	(Verdict)(0),                          // 1: postern.admin.v1.Verdict
@@ -9337,369 +9446,372 @@ var file_postern_admin_v1_admin_proto_goTypes = []any{
 	(*Rejection)(nil),                     // 5: postern.admin.v1.Rejection
 	(*DnsStatus)(nil),                     // 6: postern.admin.v1.DnsStatus
 	(*StatusResponse)(nil),                // 7: postern.admin.v1.StatusResponse
-	(*WaitRequest)(nil),                   // 8: postern.admin.v1.WaitRequest
-	(*WaitResponse)(nil),                  // 9: postern.admin.v1.WaitResponse
-	(*PendingEffect)(nil),                 // 10: postern.admin.v1.PendingEffect
-	(*ListPeersRequest)(nil),              // 11: postern.admin.v1.ListPeersRequest
-	(*ListPeersResponse)(nil),             // 12: postern.admin.v1.ListPeersResponse
-	(*AddPeerRequest)(nil),                // 13: postern.admin.v1.AddPeerRequest
-	(*AddPeerResponse)(nil),               // 14: postern.admin.v1.AddPeerResponse
-	(*RemovePeerRequest)(nil),             // 15: postern.admin.v1.RemovePeerRequest
-	(*RemovePeerResponse)(nil),            // 16: postern.admin.v1.RemovePeerResponse
-	(*TransferLeaderRequest)(nil),         // 17: postern.admin.v1.TransferLeaderRequest
-	(*TransferLeaderResponse)(nil),        // 18: postern.admin.v1.TransferLeaderResponse
-	(*PlaceRegistration)(nil),             // 19: postern.admin.v1.PlaceRegistration
-	(*RegisterPlacesRequest)(nil),         // 20: postern.admin.v1.RegisterPlacesRequest
-	(*RegisterPlacesResponse)(nil),        // 21: postern.admin.v1.RegisterPlacesResponse
-	(*RemovePlaceRequest)(nil),            // 22: postern.admin.v1.RemovePlaceRequest
-	(*RemovePlaceResponse)(nil),           // 23: postern.admin.v1.RemovePlaceResponse
-	(*RevokeCertificateRequest)(nil),      // 24: postern.admin.v1.RevokeCertificateRequest
-	(*RevokeCertificateResponse)(nil),     // 25: postern.admin.v1.RevokeCertificateResponse
-	(*ListCertificatesRequest)(nil),       // 26: postern.admin.v1.ListCertificatesRequest
-	(*ListCertificatesResponse)(nil),      // 27: postern.admin.v1.ListCertificatesResponse
-	(*HeldCertificates)(nil),              // 28: postern.admin.v1.HeldCertificates
-	(*Settings)(nil),                      // 29: postern.admin.v1.Settings
-	(*GetSettingsRequest)(nil),            // 30: postern.admin.v1.GetSettingsRequest
-	(*GetSettingsResponse)(nil),           // 31: postern.admin.v1.GetSettingsResponse
-	(*UpdateSettingsRequest)(nil),         // 32: postern.admin.v1.UpdateSettingsRequest
-	(*UpdateSettingsResponse)(nil),        // 33: postern.admin.v1.UpdateSettingsResponse
-	(*AdvanceDnsRequest)(nil),             // 34: postern.admin.v1.AdvanceDnsRequest
-	(*AdvanceDnsResponse)(nil),            // 35: postern.admin.v1.AdvanceDnsResponse
-	(*ListDnsChangesRequest)(nil),         // 36: postern.admin.v1.ListDnsChangesRequest
-	(*DnsChangeStatus)(nil),               // 37: postern.admin.v1.DnsChangeStatus
-	(*AuthorityInstant)(nil),              // 38: postern.admin.v1.AuthorityInstant
-	(*ListDnsChangesResponse)(nil),        // 39: postern.admin.v1.ListDnsChangesResponse
-	(*DnsFault)(nil),                      // 40: postern.admin.v1.DnsFault
-	(*SetDnsFaultRequest)(nil),            // 41: postern.admin.v1.SetDnsFaultRequest
-	(*SetDnsFaultResponse)(nil),           // 42: postern.admin.v1.SetDnsFaultResponse
-	(*ListDnsFaultsRequest)(nil),          // 43: postern.admin.v1.ListDnsFaultsRequest
-	(*ListDnsFaultsResponse)(nil),         // 44: postern.admin.v1.ListDnsFaultsResponse
-	(*Impact)(nil),                        // 45: postern.admin.v1.Impact
-	(*ClearDnsFaultsRequest)(nil),         // 46: postern.admin.v1.ClearDnsFaultsRequest
-	(*ClearDnsFaultsResponse)(nil),        // 47: postern.admin.v1.ClearDnsFaultsResponse
-	(*EnsureClientRequest)(nil),           // 48: postern.admin.v1.EnsureClientRequest
-	(*EnsureClientResponse)(nil),          // 49: postern.admin.v1.EnsureClientResponse
-	(*RealNetwork)(nil),                   // 50: postern.admin.v1.RealNetwork
-	(*EnsureFunctionSessionRequest)(nil),  // 51: postern.admin.v1.EnsureFunctionSessionRequest
-	(*EnsureFunctionSessionResponse)(nil), // 52: postern.admin.v1.EnsureFunctionSessionResponse
-	(*RouteFunctionCallRequest)(nil),      // 53: postern.admin.v1.RouteFunctionCallRequest
-	(*RouteFunctionCallResponse)(nil),     // 54: postern.admin.v1.RouteFunctionCallResponse
-	(*CreateInstanceSessionRequest)(nil),  // 55: postern.admin.v1.CreateInstanceSessionRequest
-	(*CreateInstanceSessionResponse)(nil), // 56: postern.admin.v1.CreateInstanceSessionResponse
-	(*AddressMapping)(nil),                // 57: postern.admin.v1.AddressMapping
-	(*KeepServerRequest)(nil),             // 58: postern.admin.v1.KeepServerRequest
-	(*KeepServerResponse)(nil),            // 59: postern.admin.v1.KeepServerResponse
-	(*ClientDecision)(nil),                // 60: postern.admin.v1.ClientDecision
-	(*RemoteClient)(nil),                  // 61: postern.admin.v1.RemoteClient
-	(*Ingress)(nil),                       // 62: postern.admin.v1.Ingress
-	(*RemoveServerRequest)(nil),           // 63: postern.admin.v1.RemoveServerRequest
-	(*RemoveServerResponse)(nil),          // 64: postern.admin.v1.RemoveServerResponse
-	(*ListServersRequest)(nil),            // 65: postern.admin.v1.ListServersRequest
-	(*ListServersResponse)(nil),           // 66: postern.admin.v1.ListServersResponse
-	(*ExplainDecisionRequest)(nil),        // 67: postern.admin.v1.ExplainDecisionRequest
-	(*ExplainDecisionResponse)(nil),       // 68: postern.admin.v1.ExplainDecisionResponse
-	(*ListDecisionsRequest)(nil),          // 69: postern.admin.v1.ListDecisionsRequest
-	(*ListDecisionsResponse)(nil),         // 70: postern.admin.v1.ListDecisionsResponse
-	(*TryPolicyRequest)(nil),              // 71: postern.admin.v1.TryPolicyRequest
-	(*TryPolicyResponse)(nil),             // 72: postern.admin.v1.TryPolicyResponse
-	(*GetCanaryCountsRequest)(nil),        // 73: postern.admin.v1.GetCanaryCountsRequest
-	(*AccessComparison)(nil),              // 74: postern.admin.v1.AccessComparison
-	(*GetCanaryCountsResponse)(nil),       // 75: postern.admin.v1.GetCanaryCountsResponse
-	(*ReadRequestsRequest)(nil),           // 76: postern.admin.v1.ReadRequestsRequest
-	(*ReadRequestsResponse)(nil),          // 77: postern.admin.v1.ReadRequestsResponse
-	(*ServedRequest)(nil),                 // 78: postern.admin.v1.ServedRequest
-	(*GetTrafficRequest)(nil),             // 79: postern.admin.v1.GetTrafficRequest
-	(*GetTrafficResponse)(nil),            // 80: postern.admin.v1.GetTrafficResponse
-	(*ReadLogsRequest)(nil),               // 81: postern.admin.v1.ReadLogsRequest
-	(*ReadLogsResponse)(nil),              // 82: postern.admin.v1.ReadLogsResponse
-	(*ExplainNameRequest)(nil),            // 83: postern.admin.v1.ExplainNameRequest
-	(*ExplainNameResponse)(nil),           // 84: postern.admin.v1.ExplainNameResponse
-	(*NameServer)(nil),                    // 85: postern.admin.v1.NameServer
-	(*ExplainConnectionRequest)(nil),      // 86: postern.admin.v1.ExplainConnectionRequest
-	(*ExplainConnectionResponse)(nil),     // 87: postern.admin.v1.ExplainConnectionResponse
-	(*Doubt)(nil),                         // 88: postern.admin.v1.Doubt
-	(*Survey)(nil),                        // 89: postern.admin.v1.Survey
-	(*SurveyedSubnet)(nil),                // 90: postern.admin.v1.SurveyedSubnet
-	(*Dependency)(nil),                    // 91: postern.admin.v1.Dependency
-	(*ConnectionPath)(nil),                // 92: postern.admin.v1.ConnectionPath
-	(*Hop)(nil),                           // 93: postern.admin.v1.Hop
-	(*ListLabelsRequest)(nil),             // 94: postern.admin.v1.ListLabelsRequest
-	(*ListLabelsResponse)(nil),            // 95: postern.admin.v1.ListLabelsResponse
-	(*Label)(nil),                         // 96: postern.admin.v1.Label
-	(*ListWarningsRequest)(nil),           // 97: postern.admin.v1.ListWarningsRequest
-	(*ListWarningsResponse)(nil),          // 98: postern.admin.v1.ListWarningsResponse
-	(*Warning)(nil),                       // 99: postern.admin.v1.Warning
-	(*FollowDnsChangesRequest)(nil),       // 100: postern.admin.v1.FollowDnsChangesRequest
-	(*FollowDnsChangesResponse)(nil),      // 101: postern.admin.v1.FollowDnsChangesResponse
-	(*NameServerProgress)(nil),            // 102: postern.admin.v1.NameServerProgress
-	(*ResetRequest)(nil),                  // 103: postern.admin.v1.ResetRequest
-	(*ResetResponse)(nil),                 // 104: postern.admin.v1.ResetResponse
-	(*ListAuditEventsRequest)(nil),        // 105: postern.admin.v1.ListAuditEventsRequest
-	(*ListAuditEventsResponse)(nil),       // 106: postern.admin.v1.ListAuditEventsResponse
-	(*AuditEvent)(nil),                    // 107: postern.admin.v1.AuditEvent
-	(*AuditChange)(nil),                   // 108: postern.admin.v1.AuditChange
-	(*CreateAccountRequest)(nil),          // 109: postern.admin.v1.CreateAccountRequest
-	(*CreateAccountResponse)(nil),         // 110: postern.admin.v1.CreateAccountResponse
-	(*CreateConsoleLinkRequest)(nil),      // 111: postern.admin.v1.CreateConsoleLinkRequest
-	(*CreateConsoleLinkResponse)(nil),     // 112: postern.admin.v1.CreateConsoleLinkResponse
-	(*UseConsoleLinkRequest)(nil),         // 113: postern.admin.v1.UseConsoleLinkRequest
-	(*UseConsoleLinkResponse)(nil),        // 114: postern.admin.v1.UseConsoleLinkResponse
-	(*ListAccountsRequest)(nil),           // 115: postern.admin.v1.ListAccountsRequest
-	(*ListAccountsResponse)(nil),          // 116: postern.admin.v1.ListAccountsResponse
-	(*Account)(nil),                       // 117: postern.admin.v1.Account
-	(*HashStateRequest)(nil),              // 118: postern.admin.v1.HashStateRequest
-	(*HashStateResponse)(nil),             // 119: postern.admin.v1.HashStateResponse
-	(*SaveSnapshotRequest)(nil),           // 120: postern.admin.v1.SaveSnapshotRequest
-	(*SaveSnapshotResponse)(nil),          // 121: postern.admin.v1.SaveSnapshotResponse
-	(*UnservedBalancer)(nil),              // 122: postern.admin.v1.UnservedBalancer
-	(*UnservedResources)(nil),             // 123: postern.admin.v1.UnservedResources
-	nil,                                   // 124: postern.admin.v1.Settings.FunctionsEntry
-	nil,                                   // 125: postern.admin.v1.Settings.IssuersEntry
-	nil,                                   // 126: postern.admin.v1.Settings.LoadBalancersEntry
-	nil,                                   // 127: postern.admin.v1.Settings.OrganizationsEntry
-	nil,                                   // 128: postern.admin.v1.EnsureClientResponse.InboundResolversEntry
-	nil,                                   // 129: postern.admin.v1.RealNetwork.EndpointPortsEntry
-	nil,                                   // 130: postern.admin.v1.ListDecisionsResponse.UnreachedEntry
-	nil,                                   // 131: postern.admin.v1.TryPolicyResponse.UnreachedEntry
-	nil,                                   // 132: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
-	nil,                                   // 133: postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
-	nil,                                   // 134: postern.admin.v1.GetTrafficResponse.UnreachedEntry
-	nil,                                   // 135: postern.admin.v1.ReadLogsResponse.PagesEntry
-	nil,                                   // 136: postern.admin.v1.ReadLogsResponse.UnreachedEntry
-	nil,                                   // 137: postern.admin.v1.ExplainNameResponse.UnreachedEntry
-	nil,                                   // 138: postern.admin.v1.ExplainConnectionRequest.HeadersEntry
-	nil,                                   // 139: postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
-	nil,                                   // 140: postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
-	(*v1.RefusedProcess)(nil),             // 141: postern.sync.v1.RefusedProcess
-	(*v1.Certificate)(nil),                // 142: postern.sync.v1.Certificate
-	(*v11.DnsProfile)(nil),                // 143: postern.state.v1.DnsProfile
-	(*v11.Server)(nil),                    // 144: postern.state.v1.Server
-	(*v11.BalancerSocket)(nil),            // 145: postern.state.v1.BalancerSocket
-	(*v11.ServerPort)(nil),                // 146: postern.state.v1.ServerPort
-	(*v12.Decision)(nil),                  // 147: postern.edge.v1.Decision
-	(*v12.DecisionQuery)(nil),             // 148: postern.edge.v1.DecisionQuery
-	(*v12.PolicyTrial)(nil),               // 149: postern.edge.v1.PolicyTrial
-	(*v12.TrialResult)(nil),               // 150: postern.edge.v1.TrialResult
-	(*v12.CanaryQuery)(nil),               // 151: postern.edge.v1.CanaryQuery
-	(*v12.CacheCheck)(nil),                // 152: postern.edge.v1.CacheCheck
-	(*v12.Traffic)(nil),                   // 153: postern.edge.v1.Traffic
-	(*v12.LogQuery)(nil),                  // 154: postern.edge.v1.LogQuery
-	(*v13.Question)(nil),                  // 155: postern.dns.v1.Question
-	(*v13.Explanation)(nil),               // 156: postern.dns.v1.Explanation
-	(*v13.Routing)(nil),                   // 157: postern.dns.v1.Routing
-	(*v13.Progress)(nil),                  // 158: postern.dns.v1.Progress
-	(*v12.CanaryCounts)(nil),              // 159: postern.edge.v1.CanaryCounts
-	(*v12.LogPage)(nil),                   // 160: postern.edge.v1.LogPage
-	(*ListFlowsRequest)(nil),              // 161: postern.admin.v1.ListFlowsRequest
-	(*ReportFlowsRequest)(nil),            // 162: postern.admin.v1.ReportFlowsRequest
-	(*CheckFlowsRequest)(nil),             // 163: postern.admin.v1.CheckFlowsRequest
-	(*WatchOutagesRequest)(nil),           // 164: postern.admin.v1.WatchOutagesRequest
-	(*CheckRequest)(nil),                  // 165: postern.admin.v1.CheckRequest
-	(*ListFlowsResponse)(nil),             // 166: postern.admin.v1.ListFlowsResponse
-	(*ReportFlowsResponse)(nil),           // 167: postern.admin.v1.ReportFlowsResponse
-	(*CheckFlowsResponse)(nil),            // 168: postern.admin.v1.CheckFlowsResponse
-	(*WatchOutagesResponse)(nil),          // 169: postern.admin.v1.WatchOutagesResponse
-	(*CheckResponse)(nil),                 // 170: postern.admin.v1.CheckResponse
+	(*LastKnown)(nil),                     // 8: postern.admin.v1.LastKnown
+	(*WaitRequest)(nil),                   // 9: postern.admin.v1.WaitRequest
+	(*WaitResponse)(nil),                  // 10: postern.admin.v1.WaitResponse
+	(*PendingEffect)(nil),                 // 11: postern.admin.v1.PendingEffect
+	(*ListPeersRequest)(nil),              // 12: postern.admin.v1.ListPeersRequest
+	(*ListPeersResponse)(nil),             // 13: postern.admin.v1.ListPeersResponse
+	(*AddPeerRequest)(nil),                // 14: postern.admin.v1.AddPeerRequest
+	(*AddPeerResponse)(nil),               // 15: postern.admin.v1.AddPeerResponse
+	(*RemovePeerRequest)(nil),             // 16: postern.admin.v1.RemovePeerRequest
+	(*RemovePeerResponse)(nil),            // 17: postern.admin.v1.RemovePeerResponse
+	(*TransferLeaderRequest)(nil),         // 18: postern.admin.v1.TransferLeaderRequest
+	(*TransferLeaderResponse)(nil),        // 19: postern.admin.v1.TransferLeaderResponse
+	(*PlaceRegistration)(nil),             // 20: postern.admin.v1.PlaceRegistration
+	(*RegisterPlacesRequest)(nil),         // 21: postern.admin.v1.RegisterPlacesRequest
+	(*RegisterPlacesResponse)(nil),        // 22: postern.admin.v1.RegisterPlacesResponse
+	(*RemovePlaceRequest)(nil),            // 23: postern.admin.v1.RemovePlaceRequest
+	(*RemovePlaceResponse)(nil),           // 24: postern.admin.v1.RemovePlaceResponse
+	(*RevokeCertificateRequest)(nil),      // 25: postern.admin.v1.RevokeCertificateRequest
+	(*RevokeCertificateResponse)(nil),     // 26: postern.admin.v1.RevokeCertificateResponse
+	(*ListCertificatesRequest)(nil),       // 27: postern.admin.v1.ListCertificatesRequest
+	(*ListCertificatesResponse)(nil),      // 28: postern.admin.v1.ListCertificatesResponse
+	(*HeldCertificates)(nil),              // 29: postern.admin.v1.HeldCertificates
+	(*Settings)(nil),                      // 30: postern.admin.v1.Settings
+	(*GetSettingsRequest)(nil),            // 31: postern.admin.v1.GetSettingsRequest
+	(*GetSettingsResponse)(nil),           // 32: postern.admin.v1.GetSettingsResponse
+	(*UpdateSettingsRequest)(nil),         // 33: postern.admin.v1.UpdateSettingsRequest
+	(*UpdateSettingsResponse)(nil),        // 34: postern.admin.v1.UpdateSettingsResponse
+	(*AdvanceDnsRequest)(nil),             // 35: postern.admin.v1.AdvanceDnsRequest
+	(*AdvanceDnsResponse)(nil),            // 36: postern.admin.v1.AdvanceDnsResponse
+	(*ListDnsChangesRequest)(nil),         // 37: postern.admin.v1.ListDnsChangesRequest
+	(*DnsChangeStatus)(nil),               // 38: postern.admin.v1.DnsChangeStatus
+	(*AuthorityInstant)(nil),              // 39: postern.admin.v1.AuthorityInstant
+	(*ListDnsChangesResponse)(nil),        // 40: postern.admin.v1.ListDnsChangesResponse
+	(*DnsFault)(nil),                      // 41: postern.admin.v1.DnsFault
+	(*SetDnsFaultRequest)(nil),            // 42: postern.admin.v1.SetDnsFaultRequest
+	(*SetDnsFaultResponse)(nil),           // 43: postern.admin.v1.SetDnsFaultResponse
+	(*ListDnsFaultsRequest)(nil),          // 44: postern.admin.v1.ListDnsFaultsRequest
+	(*ListDnsFaultsResponse)(nil),         // 45: postern.admin.v1.ListDnsFaultsResponse
+	(*Impact)(nil),                        // 46: postern.admin.v1.Impact
+	(*ClearDnsFaultsRequest)(nil),         // 47: postern.admin.v1.ClearDnsFaultsRequest
+	(*ClearDnsFaultsResponse)(nil),        // 48: postern.admin.v1.ClearDnsFaultsResponse
+	(*EnsureClientRequest)(nil),           // 49: postern.admin.v1.EnsureClientRequest
+	(*EnsureClientResponse)(nil),          // 50: postern.admin.v1.EnsureClientResponse
+	(*RealNetwork)(nil),                   // 51: postern.admin.v1.RealNetwork
+	(*EnsureFunctionSessionRequest)(nil),  // 52: postern.admin.v1.EnsureFunctionSessionRequest
+	(*EnsureFunctionSessionResponse)(nil), // 53: postern.admin.v1.EnsureFunctionSessionResponse
+	(*RouteFunctionCallRequest)(nil),      // 54: postern.admin.v1.RouteFunctionCallRequest
+	(*RouteFunctionCallResponse)(nil),     // 55: postern.admin.v1.RouteFunctionCallResponse
+	(*CreateInstanceSessionRequest)(nil),  // 56: postern.admin.v1.CreateInstanceSessionRequest
+	(*CreateInstanceSessionResponse)(nil), // 57: postern.admin.v1.CreateInstanceSessionResponse
+	(*AddressMapping)(nil),                // 58: postern.admin.v1.AddressMapping
+	(*KeepServerRequest)(nil),             // 59: postern.admin.v1.KeepServerRequest
+	(*KeepServerResponse)(nil),            // 60: postern.admin.v1.KeepServerResponse
+	(*ClientDecision)(nil),                // 61: postern.admin.v1.ClientDecision
+	(*RemoteClient)(nil),                  // 62: postern.admin.v1.RemoteClient
+	(*Ingress)(nil),                       // 63: postern.admin.v1.Ingress
+	(*RemoveServerRequest)(nil),           // 64: postern.admin.v1.RemoveServerRequest
+	(*RemoveServerResponse)(nil),          // 65: postern.admin.v1.RemoveServerResponse
+	(*ListServersRequest)(nil),            // 66: postern.admin.v1.ListServersRequest
+	(*ListServersResponse)(nil),           // 67: postern.admin.v1.ListServersResponse
+	(*ExplainDecisionRequest)(nil),        // 68: postern.admin.v1.ExplainDecisionRequest
+	(*ExplainDecisionResponse)(nil),       // 69: postern.admin.v1.ExplainDecisionResponse
+	(*ListDecisionsRequest)(nil),          // 70: postern.admin.v1.ListDecisionsRequest
+	(*ListDecisionsResponse)(nil),         // 71: postern.admin.v1.ListDecisionsResponse
+	(*TryPolicyRequest)(nil),              // 72: postern.admin.v1.TryPolicyRequest
+	(*TryPolicyResponse)(nil),             // 73: postern.admin.v1.TryPolicyResponse
+	(*GetCanaryCountsRequest)(nil),        // 74: postern.admin.v1.GetCanaryCountsRequest
+	(*AccessComparison)(nil),              // 75: postern.admin.v1.AccessComparison
+	(*GetCanaryCountsResponse)(nil),       // 76: postern.admin.v1.GetCanaryCountsResponse
+	(*ReadRequestsRequest)(nil),           // 77: postern.admin.v1.ReadRequestsRequest
+	(*ReadRequestsResponse)(nil),          // 78: postern.admin.v1.ReadRequestsResponse
+	(*ServedRequest)(nil),                 // 79: postern.admin.v1.ServedRequest
+	(*GetTrafficRequest)(nil),             // 80: postern.admin.v1.GetTrafficRequest
+	(*GetTrafficResponse)(nil),            // 81: postern.admin.v1.GetTrafficResponse
+	(*ReadLogsRequest)(nil),               // 82: postern.admin.v1.ReadLogsRequest
+	(*ReadLogsResponse)(nil),              // 83: postern.admin.v1.ReadLogsResponse
+	(*ExplainNameRequest)(nil),            // 84: postern.admin.v1.ExplainNameRequest
+	(*ExplainNameResponse)(nil),           // 85: postern.admin.v1.ExplainNameResponse
+	(*NameServer)(nil),                    // 86: postern.admin.v1.NameServer
+	(*ExplainConnectionRequest)(nil),      // 87: postern.admin.v1.ExplainConnectionRequest
+	(*ExplainConnectionResponse)(nil),     // 88: postern.admin.v1.ExplainConnectionResponse
+	(*Doubt)(nil),                         // 89: postern.admin.v1.Doubt
+	(*Survey)(nil),                        // 90: postern.admin.v1.Survey
+	(*SurveyedSubnet)(nil),                // 91: postern.admin.v1.SurveyedSubnet
+	(*Dependency)(nil),                    // 92: postern.admin.v1.Dependency
+	(*ConnectionPath)(nil),                // 93: postern.admin.v1.ConnectionPath
+	(*Hop)(nil),                           // 94: postern.admin.v1.Hop
+	(*ListLabelsRequest)(nil),             // 95: postern.admin.v1.ListLabelsRequest
+	(*ListLabelsResponse)(nil),            // 96: postern.admin.v1.ListLabelsResponse
+	(*Label)(nil),                         // 97: postern.admin.v1.Label
+	(*ListWarningsRequest)(nil),           // 98: postern.admin.v1.ListWarningsRequest
+	(*ListWarningsResponse)(nil),          // 99: postern.admin.v1.ListWarningsResponse
+	(*Warning)(nil),                       // 100: postern.admin.v1.Warning
+	(*FollowDnsChangesRequest)(nil),       // 101: postern.admin.v1.FollowDnsChangesRequest
+	(*FollowDnsChangesResponse)(nil),      // 102: postern.admin.v1.FollowDnsChangesResponse
+	(*NameServerProgress)(nil),            // 103: postern.admin.v1.NameServerProgress
+	(*ResetRequest)(nil),                  // 104: postern.admin.v1.ResetRequest
+	(*ResetResponse)(nil),                 // 105: postern.admin.v1.ResetResponse
+	(*ListAuditEventsRequest)(nil),        // 106: postern.admin.v1.ListAuditEventsRequest
+	(*ListAuditEventsResponse)(nil),       // 107: postern.admin.v1.ListAuditEventsResponse
+	(*AuditEvent)(nil),                    // 108: postern.admin.v1.AuditEvent
+	(*AuditChange)(nil),                   // 109: postern.admin.v1.AuditChange
+	(*CreateAccountRequest)(nil),          // 110: postern.admin.v1.CreateAccountRequest
+	(*CreateAccountResponse)(nil),         // 111: postern.admin.v1.CreateAccountResponse
+	(*CreateConsoleLinkRequest)(nil),      // 112: postern.admin.v1.CreateConsoleLinkRequest
+	(*CreateConsoleLinkResponse)(nil),     // 113: postern.admin.v1.CreateConsoleLinkResponse
+	(*UseConsoleLinkRequest)(nil),         // 114: postern.admin.v1.UseConsoleLinkRequest
+	(*UseConsoleLinkResponse)(nil),        // 115: postern.admin.v1.UseConsoleLinkResponse
+	(*ListAccountsRequest)(nil),           // 116: postern.admin.v1.ListAccountsRequest
+	(*ListAccountsResponse)(nil),          // 117: postern.admin.v1.ListAccountsResponse
+	(*Account)(nil),                       // 118: postern.admin.v1.Account
+	(*HashStateRequest)(nil),              // 119: postern.admin.v1.HashStateRequest
+	(*HashStateResponse)(nil),             // 120: postern.admin.v1.HashStateResponse
+	(*SaveSnapshotRequest)(nil),           // 121: postern.admin.v1.SaveSnapshotRequest
+	(*SaveSnapshotResponse)(nil),          // 122: postern.admin.v1.SaveSnapshotResponse
+	(*UnservedBalancer)(nil),              // 123: postern.admin.v1.UnservedBalancer
+	(*UnservedResources)(nil),             // 124: postern.admin.v1.UnservedResources
+	nil,                                   // 125: postern.admin.v1.Settings.FunctionsEntry
+	nil,                                   // 126: postern.admin.v1.Settings.IssuersEntry
+	nil,                                   // 127: postern.admin.v1.Settings.LoadBalancersEntry
+	nil,                                   // 128: postern.admin.v1.Settings.OrganizationsEntry
+	nil,                                   // 129: postern.admin.v1.EnsureClientResponse.InboundResolversEntry
+	nil,                                   // 130: postern.admin.v1.RealNetwork.EndpointPortsEntry
+	nil,                                   // 131: postern.admin.v1.ListDecisionsResponse.UnreachedEntry
+	nil,                                   // 132: postern.admin.v1.TryPolicyResponse.UnreachedEntry
+	nil,                                   // 133: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
+	nil,                                   // 134: postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
+	nil,                                   // 135: postern.admin.v1.GetTrafficResponse.UnreachedEntry
+	nil,                                   // 136: postern.admin.v1.ReadLogsResponse.PagesEntry
+	nil,                                   // 137: postern.admin.v1.ReadLogsResponse.UnreachedEntry
+	nil,                                   // 138: postern.admin.v1.ExplainNameResponse.UnreachedEntry
+	nil,                                   // 139: postern.admin.v1.ExplainConnectionRequest.HeadersEntry
+	nil,                                   // 140: postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
+	nil,                                   // 141: postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	(*v1.RefusedProcess)(nil),             // 142: postern.sync.v1.RefusedProcess
+	(*v1.Certificate)(nil),                // 143: postern.sync.v1.Certificate
+	(*v11.DnsProfile)(nil),                // 144: postern.state.v1.DnsProfile
+	(*v11.Server)(nil),                    // 145: postern.state.v1.Server
+	(*v11.BalancerSocket)(nil),            // 146: postern.state.v1.BalancerSocket
+	(*v11.ServerPort)(nil),                // 147: postern.state.v1.ServerPort
+	(*v12.Decision)(nil),                  // 148: postern.edge.v1.Decision
+	(*v12.DecisionQuery)(nil),             // 149: postern.edge.v1.DecisionQuery
+	(*v12.PolicyTrial)(nil),               // 150: postern.edge.v1.PolicyTrial
+	(*v12.TrialResult)(nil),               // 151: postern.edge.v1.TrialResult
+	(*v12.CanaryQuery)(nil),               // 152: postern.edge.v1.CanaryQuery
+	(*v12.CacheCheck)(nil),                // 153: postern.edge.v1.CacheCheck
+	(*v12.Traffic)(nil),                   // 154: postern.edge.v1.Traffic
+	(*v12.LogQuery)(nil),                  // 155: postern.edge.v1.LogQuery
+	(*v13.Question)(nil),                  // 156: postern.dns.v1.Question
+	(*v13.Explanation)(nil),               // 157: postern.dns.v1.Explanation
+	(*v13.Routing)(nil),                   // 158: postern.dns.v1.Routing
+	(*v13.Progress)(nil),                  // 159: postern.dns.v1.Progress
+	(*v12.CanaryCounts)(nil),              // 160: postern.edge.v1.CanaryCounts
+	(*v12.LogPage)(nil),                   // 161: postern.edge.v1.LogPage
+	(*ListFlowsRequest)(nil),              // 162: postern.admin.v1.ListFlowsRequest
+	(*ReportFlowsRequest)(nil),            // 163: postern.admin.v1.ReportFlowsRequest
+	(*CheckFlowsRequest)(nil),             // 164: postern.admin.v1.CheckFlowsRequest
+	(*WatchOutagesRequest)(nil),           // 165: postern.admin.v1.WatchOutagesRequest
+	(*CheckRequest)(nil),                  // 166: postern.admin.v1.CheckRequest
+	(*ListFlowsResponse)(nil),             // 167: postern.admin.v1.ListFlowsResponse
+	(*ReportFlowsResponse)(nil),           // 168: postern.admin.v1.ReportFlowsResponse
+	(*CheckFlowsResponse)(nil),            // 169: postern.admin.v1.CheckFlowsResponse
+	(*WatchOutagesResponse)(nil),          // 170: postern.admin.v1.WatchOutagesResponse
+	(*CheckResponse)(nil),                 // 171: postern.admin.v1.CheckResponse
 }
 var file_postern_admin_v1_admin_proto_depIdxs = []int32{
-	5,   // 0: postern.admin.v1.Place.rejections:type_name -> postern.admin.v1.Rejection
-	141, // 1: postern.admin.v1.Place.refusal:type_name -> postern.sync.v1.RefusedProcess
-	40,  // 2: postern.admin.v1.DnsStatus.faults:type_name -> postern.admin.v1.DnsFault
-	3,   // 3: postern.admin.v1.StatusResponse.nodes:type_name -> postern.admin.v1.Node
-	4,   // 4: postern.admin.v1.StatusResponse.places:type_name -> postern.admin.v1.Place
-	6,   // 5: postern.admin.v1.StatusResponse.dns:type_name -> postern.admin.v1.DnsStatus
-	122, // 6: postern.admin.v1.StatusResponse.unserved_balancers:type_name -> postern.admin.v1.UnservedBalancer
-	123, // 7: postern.admin.v1.StatusResponse.unserved:type_name -> postern.admin.v1.UnservedResources
-	141, // 8: postern.admin.v1.StatusResponse.refused:type_name -> postern.sync.v1.RefusedProcess
-	4,   // 9: postern.admin.v1.WaitResponse.blocking:type_name -> postern.admin.v1.Place
-	4,   // 10: postern.admin.v1.WaitResponse.degraded:type_name -> postern.admin.v1.Place
-	10,  // 11: postern.admin.v1.WaitResponse.pending:type_name -> postern.admin.v1.PendingEffect
-	4,   // 12: postern.admin.v1.WaitResponse.failed_closed:type_name -> postern.admin.v1.Place
-	3,   // 13: postern.admin.v1.ListPeersResponse.nodes:type_name -> postern.admin.v1.Node
-	19,  // 14: postern.admin.v1.RegisterPlacesRequest.places:type_name -> postern.admin.v1.PlaceRegistration
-	28,  // 15: postern.admin.v1.ListCertificatesResponse.holders:type_name -> postern.admin.v1.HeldCertificates
-	142, // 16: postern.admin.v1.HeldCertificates.certificates:type_name -> postern.sync.v1.Certificate
-	143, // 17: postern.admin.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
-	124, // 18: postern.admin.v1.Settings.functions:type_name -> postern.admin.v1.Settings.FunctionsEntry
-	125, // 19: postern.admin.v1.Settings.issuers:type_name -> postern.admin.v1.Settings.IssuersEntry
-	126, // 20: postern.admin.v1.Settings.load_balancers:type_name -> postern.admin.v1.Settings.LoadBalancersEntry
-	127, // 21: postern.admin.v1.Settings.organizations:type_name -> postern.admin.v1.Settings.OrganizationsEntry
-	29,  // 22: postern.admin.v1.GetSettingsResponse.settings:type_name -> postern.admin.v1.Settings
-	29,  // 23: postern.admin.v1.UpdateSettingsRequest.settings:type_name -> postern.admin.v1.Settings
-	29,  // 24: postern.admin.v1.UpdateSettingsResponse.settings:type_name -> postern.admin.v1.Settings
-	38,  // 25: postern.admin.v1.DnsChangeStatus.instants:type_name -> postern.admin.v1.AuthorityInstant
-	37,  // 26: postern.admin.v1.ListDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
-	5,   // 27: postern.admin.v1.ListDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
-	40,  // 28: postern.admin.v1.SetDnsFaultResponse.fault:type_name -> postern.admin.v1.DnsFault
-	40,  // 29: postern.admin.v1.ListDnsFaultsResponse.faults:type_name -> postern.admin.v1.DnsFault
-	45,  // 30: postern.admin.v1.ListDnsFaultsResponse.impacts:type_name -> postern.admin.v1.Impact
-	40,  // 31: postern.admin.v1.ClearDnsFaultsResponse.cleared:type_name -> postern.admin.v1.DnsFault
-	57,  // 32: postern.admin.v1.EnsureClientResponse.mappings:type_name -> postern.admin.v1.AddressMapping
-	144, // 33: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
-	128, // 34: postern.admin.v1.EnsureClientResponse.inbound_resolvers:type_name -> postern.admin.v1.EnsureClientResponse.InboundResolversEntry
-	145, // 35: postern.admin.v1.EnsureClientResponse.balancer_sockets:type_name -> postern.state.v1.BalancerSocket
-	50,  // 36: postern.admin.v1.EnsureClientResponse.real_network:type_name -> postern.admin.v1.RealNetwork
-	129, // 37: postern.admin.v1.RealNetwork.endpoint_ports:type_name -> postern.admin.v1.RealNetwork.EndpointPortsEntry
-	146, // 38: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
-	144, // 39: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
-	62,  // 40: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
-	57,  // 41: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
-	61,  // 42: postern.admin.v1.KeepServerResponse.remote_clients:type_name -> postern.admin.v1.RemoteClient
-	60,  // 43: postern.admin.v1.KeepServerResponse.decisions:type_name -> postern.admin.v1.ClientDecision
-	144, // 44: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
-	147, // 45: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
-	148, // 46: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
-	147, // 47: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
-	130, // 48: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
-	149, // 49: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
-	150, // 50: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
-	131, // 51: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
-	151, // 52: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
-	88,  // 53: postern.admin.v1.AccessComparison.doubts:type_name -> postern.admin.v1.Doubt
-	132, // 54: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
-	133, // 55: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
-	74,  // 56: postern.admin.v1.GetCanaryCountsResponse.access:type_name -> postern.admin.v1.AccessComparison
-	152, // 57: postern.admin.v1.ReadRequestsRequest.cache_check:type_name -> postern.edge.v1.CacheCheck
-	78,  // 58: postern.admin.v1.ReadRequestsResponse.requests:type_name -> postern.admin.v1.ServedRequest
-	153, // 59: postern.admin.v1.GetTrafficResponse.traffic:type_name -> postern.edge.v1.Traffic
-	134, // 60: postern.admin.v1.GetTrafficResponse.unreached:type_name -> postern.admin.v1.GetTrafficResponse.UnreachedEntry
-	154, // 61: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
-	135, // 62: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
-	136, // 63: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
-	155, // 64: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
-	85,  // 65: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
-	137, // 66: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
-	156, // 67: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
-	138, // 68: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
-	92,  // 69: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
-	1,   // 70: postern.admin.v1.ExplainConnectionResponse.verdict:type_name -> postern.admin.v1.Verdict
-	139, // 71: postern.admin.v1.ExplainConnectionResponse.unasked_edges:type_name -> postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
-	89,  // 72: postern.admin.v1.ExplainConnectionResponse.survey:type_name -> postern.admin.v1.Survey
-	88,  // 73: postern.admin.v1.ExplainConnectionResponse.doubts:type_name -> postern.admin.v1.Doubt
-	91,  // 74: postern.admin.v1.Survey.dependencies:type_name -> postern.admin.v1.Dependency
-	157, // 75: postern.admin.v1.Survey.routing:type_name -> postern.dns.v1.Routing
-	91,  // 76: postern.admin.v1.Survey.client:type_name -> postern.admin.v1.Dependency
-	90,  // 77: postern.admin.v1.Survey.client_vpc_subnets:type_name -> postern.admin.v1.SurveyedSubnet
-	0,   // 78: postern.admin.v1.Dependency.kind:type_name -> postern.admin.v1.DependencyKind
-	93,  // 79: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
-	147, // 80: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
-	96,  // 81: postern.admin.v1.ListLabelsResponse.labels:type_name -> postern.admin.v1.Label
-	99,  // 82: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
-	99,  // 83: postern.admin.v1.ListWarningsResponse.gaps:type_name -> postern.admin.v1.Warning
-	37,  // 84: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
-	102, // 85: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
-	140, // 86: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
-	5,   // 87: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
-	158, // 88: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
-	107, // 89: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
-	108, // 90: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
-	117, // 91: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
-	117, // 92: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
-	159, // 93: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
-	160, // 94: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
-	2,   // 95: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
-	8,   // 96: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
-	11,  // 97: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
-	13,  // 98: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
-	15,  // 99: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
-	17,  // 100: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
-	20,  // 101: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
-	22,  // 102: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
-	24,  // 103: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
-	26,  // 104: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
-	30,  // 105: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
-	32,  // 106: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
-	34,  // 107: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
-	36,  // 108: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
-	41,  // 109: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
-	43,  // 110: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
-	46,  // 111: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
-	48,  // 112: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
-	51,  // 113: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
-	53,  // 114: postern.admin.v1.Admin.RouteFunctionCall:input_type -> postern.admin.v1.RouteFunctionCallRequest
-	55,  // 115: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
-	58,  // 116: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
-	63,  // 117: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
-	65,  // 118: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
-	67,  // 119: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
-	69,  // 120: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
-	71,  // 121: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
-	73,  // 122: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
-	79,  // 123: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
-	76,  // 124: postern.admin.v1.Admin.ReadRequests:input_type -> postern.admin.v1.ReadRequestsRequest
-	161, // 125: postern.admin.v1.Admin.ListFlows:input_type -> postern.admin.v1.ListFlowsRequest
-	162, // 126: postern.admin.v1.Admin.ReportFlows:input_type -> postern.admin.v1.ReportFlowsRequest
-	163, // 127: postern.admin.v1.Admin.CheckFlows:input_type -> postern.admin.v1.CheckFlowsRequest
-	164, // 128: postern.admin.v1.Admin.WatchOutages:input_type -> postern.admin.v1.WatchOutagesRequest
-	81,  // 129: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
-	83,  // 130: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
-	86,  // 131: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
-	165, // 132: postern.admin.v1.Admin.Check:input_type -> postern.admin.v1.CheckRequest
-	94,  // 133: postern.admin.v1.Admin.ListLabels:input_type -> postern.admin.v1.ListLabelsRequest
-	97,  // 134: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
-	100, // 135: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
-	105, // 136: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
-	109, // 137: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
-	115, // 138: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
-	111, // 139: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
-	113, // 140: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
-	120, // 141: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
-	118, // 142: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
-	103, // 143: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
-	7,   // 144: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
-	9,   // 145: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
-	12,  // 146: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
-	14,  // 147: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
-	16,  // 148: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
-	18,  // 149: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
-	21,  // 150: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
-	23,  // 151: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
-	25,  // 152: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
-	27,  // 153: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
-	31,  // 154: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
-	33,  // 155: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
-	35,  // 156: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
-	39,  // 157: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
-	42,  // 158: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
-	44,  // 159: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
-	47,  // 160: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
-	49,  // 161: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
-	52,  // 162: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
-	54,  // 163: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
-	56,  // 164: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
-	59,  // 165: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
-	64,  // 166: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
-	66,  // 167: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
-	68,  // 168: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
-	70,  // 169: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
-	72,  // 170: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
-	75,  // 171: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
-	80,  // 172: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
-	77,  // 173: postern.admin.v1.Admin.ReadRequests:output_type -> postern.admin.v1.ReadRequestsResponse
-	166, // 174: postern.admin.v1.Admin.ListFlows:output_type -> postern.admin.v1.ListFlowsResponse
-	167, // 175: postern.admin.v1.Admin.ReportFlows:output_type -> postern.admin.v1.ReportFlowsResponse
-	168, // 176: postern.admin.v1.Admin.CheckFlows:output_type -> postern.admin.v1.CheckFlowsResponse
-	169, // 177: postern.admin.v1.Admin.WatchOutages:output_type -> postern.admin.v1.WatchOutagesResponse
-	82,  // 178: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
-	84,  // 179: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
-	87,  // 180: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
-	170, // 181: postern.admin.v1.Admin.Check:output_type -> postern.admin.v1.CheckResponse
-	95,  // 182: postern.admin.v1.Admin.ListLabels:output_type -> postern.admin.v1.ListLabelsResponse
-	98,  // 183: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
-	101, // 184: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
-	106, // 185: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
-	110, // 186: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
-	116, // 187: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
-	112, // 188: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
-	114, // 189: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
-	121, // 190: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
-	119, // 191: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
-	104, // 192: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
-	144, // [144:193] is the sub-list for method output_type
-	95,  // [95:144] is the sub-list for method input_type
-	95,  // [95:95] is the sub-list for extension type_name
-	95,  // [95:95] is the sub-list for extension extendee
-	0,   // [0:95] is the sub-list for field type_name
+	8,   // 0: postern.admin.v1.Node.last_known:type_name -> postern.admin.v1.LastKnown
+	5,   // 1: postern.admin.v1.Place.rejections:type_name -> postern.admin.v1.Rejection
+	142, // 2: postern.admin.v1.Place.refusal:type_name -> postern.sync.v1.RefusedProcess
+	8,   // 3: postern.admin.v1.Place.last_known:type_name -> postern.admin.v1.LastKnown
+	41,  // 4: postern.admin.v1.DnsStatus.faults:type_name -> postern.admin.v1.DnsFault
+	3,   // 5: postern.admin.v1.StatusResponse.nodes:type_name -> postern.admin.v1.Node
+	4,   // 6: postern.admin.v1.StatusResponse.places:type_name -> postern.admin.v1.Place
+	6,   // 7: postern.admin.v1.StatusResponse.dns:type_name -> postern.admin.v1.DnsStatus
+	123, // 8: postern.admin.v1.StatusResponse.unserved_balancers:type_name -> postern.admin.v1.UnservedBalancer
+	124, // 9: postern.admin.v1.StatusResponse.unserved:type_name -> postern.admin.v1.UnservedResources
+	142, // 10: postern.admin.v1.StatusResponse.refused:type_name -> postern.sync.v1.RefusedProcess
+	4,   // 11: postern.admin.v1.WaitResponse.blocking:type_name -> postern.admin.v1.Place
+	4,   // 12: postern.admin.v1.WaitResponse.degraded:type_name -> postern.admin.v1.Place
+	11,  // 13: postern.admin.v1.WaitResponse.pending:type_name -> postern.admin.v1.PendingEffect
+	4,   // 14: postern.admin.v1.WaitResponse.failed_closed:type_name -> postern.admin.v1.Place
+	3,   // 15: postern.admin.v1.ListPeersResponse.nodes:type_name -> postern.admin.v1.Node
+	20,  // 16: postern.admin.v1.RegisterPlacesRequest.places:type_name -> postern.admin.v1.PlaceRegistration
+	29,  // 17: postern.admin.v1.ListCertificatesResponse.holders:type_name -> postern.admin.v1.HeldCertificates
+	143, // 18: postern.admin.v1.HeldCertificates.certificates:type_name -> postern.sync.v1.Certificate
+	144, // 19: postern.admin.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
+	125, // 20: postern.admin.v1.Settings.functions:type_name -> postern.admin.v1.Settings.FunctionsEntry
+	126, // 21: postern.admin.v1.Settings.issuers:type_name -> postern.admin.v1.Settings.IssuersEntry
+	127, // 22: postern.admin.v1.Settings.load_balancers:type_name -> postern.admin.v1.Settings.LoadBalancersEntry
+	128, // 23: postern.admin.v1.Settings.organizations:type_name -> postern.admin.v1.Settings.OrganizationsEntry
+	30,  // 24: postern.admin.v1.GetSettingsResponse.settings:type_name -> postern.admin.v1.Settings
+	30,  // 25: postern.admin.v1.UpdateSettingsRequest.settings:type_name -> postern.admin.v1.Settings
+	30,  // 26: postern.admin.v1.UpdateSettingsResponse.settings:type_name -> postern.admin.v1.Settings
+	39,  // 27: postern.admin.v1.DnsChangeStatus.instants:type_name -> postern.admin.v1.AuthorityInstant
+	38,  // 28: postern.admin.v1.ListDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
+	5,   // 29: postern.admin.v1.ListDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
+	41,  // 30: postern.admin.v1.SetDnsFaultResponse.fault:type_name -> postern.admin.v1.DnsFault
+	41,  // 31: postern.admin.v1.ListDnsFaultsResponse.faults:type_name -> postern.admin.v1.DnsFault
+	46,  // 32: postern.admin.v1.ListDnsFaultsResponse.impacts:type_name -> postern.admin.v1.Impact
+	41,  // 33: postern.admin.v1.ClearDnsFaultsResponse.cleared:type_name -> postern.admin.v1.DnsFault
+	58,  // 34: postern.admin.v1.EnsureClientResponse.mappings:type_name -> postern.admin.v1.AddressMapping
+	145, // 35: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
+	129, // 36: postern.admin.v1.EnsureClientResponse.inbound_resolvers:type_name -> postern.admin.v1.EnsureClientResponse.InboundResolversEntry
+	146, // 37: postern.admin.v1.EnsureClientResponse.balancer_sockets:type_name -> postern.state.v1.BalancerSocket
+	51,  // 38: postern.admin.v1.EnsureClientResponse.real_network:type_name -> postern.admin.v1.RealNetwork
+	130, // 39: postern.admin.v1.RealNetwork.endpoint_ports:type_name -> postern.admin.v1.RealNetwork.EndpointPortsEntry
+	147, // 40: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
+	145, // 41: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
+	63,  // 42: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
+	58,  // 43: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
+	62,  // 44: postern.admin.v1.KeepServerResponse.remote_clients:type_name -> postern.admin.v1.RemoteClient
+	61,  // 45: postern.admin.v1.KeepServerResponse.decisions:type_name -> postern.admin.v1.ClientDecision
+	145, // 46: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
+	148, // 47: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
+	149, // 48: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
+	148, // 49: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
+	131, // 50: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
+	150, // 51: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
+	151, // 52: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
+	132, // 53: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
+	152, // 54: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
+	89,  // 55: postern.admin.v1.AccessComparison.doubts:type_name -> postern.admin.v1.Doubt
+	133, // 56: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
+	134, // 57: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
+	75,  // 58: postern.admin.v1.GetCanaryCountsResponse.access:type_name -> postern.admin.v1.AccessComparison
+	153, // 59: postern.admin.v1.ReadRequestsRequest.cache_check:type_name -> postern.edge.v1.CacheCheck
+	79,  // 60: postern.admin.v1.ReadRequestsResponse.requests:type_name -> postern.admin.v1.ServedRequest
+	154, // 61: postern.admin.v1.GetTrafficResponse.traffic:type_name -> postern.edge.v1.Traffic
+	135, // 62: postern.admin.v1.GetTrafficResponse.unreached:type_name -> postern.admin.v1.GetTrafficResponse.UnreachedEntry
+	155, // 63: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
+	136, // 64: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
+	137, // 65: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
+	156, // 66: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
+	86,  // 67: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
+	138, // 68: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
+	157, // 69: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
+	139, // 70: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
+	93,  // 71: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
+	1,   // 72: postern.admin.v1.ExplainConnectionResponse.verdict:type_name -> postern.admin.v1.Verdict
+	140, // 73: postern.admin.v1.ExplainConnectionResponse.unasked_edges:type_name -> postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
+	90,  // 74: postern.admin.v1.ExplainConnectionResponse.survey:type_name -> postern.admin.v1.Survey
+	89,  // 75: postern.admin.v1.ExplainConnectionResponse.doubts:type_name -> postern.admin.v1.Doubt
+	92,  // 76: postern.admin.v1.Survey.dependencies:type_name -> postern.admin.v1.Dependency
+	158, // 77: postern.admin.v1.Survey.routing:type_name -> postern.dns.v1.Routing
+	92,  // 78: postern.admin.v1.Survey.client:type_name -> postern.admin.v1.Dependency
+	91,  // 79: postern.admin.v1.Survey.client_vpc_subnets:type_name -> postern.admin.v1.SurveyedSubnet
+	0,   // 80: postern.admin.v1.Dependency.kind:type_name -> postern.admin.v1.DependencyKind
+	94,  // 81: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
+	148, // 82: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
+	97,  // 83: postern.admin.v1.ListLabelsResponse.labels:type_name -> postern.admin.v1.Label
+	100, // 84: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
+	100, // 85: postern.admin.v1.ListWarningsResponse.gaps:type_name -> postern.admin.v1.Warning
+	38,  // 86: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
+	103, // 87: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
+	141, // 88: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	5,   // 89: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
+	159, // 90: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
+	108, // 91: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
+	109, // 92: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
+	118, // 93: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
+	118, // 94: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
+	160, // 95: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
+	161, // 96: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
+	2,   // 97: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
+	9,   // 98: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
+	12,  // 99: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
+	14,  // 100: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
+	16,  // 101: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
+	18,  // 102: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
+	21,  // 103: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
+	23,  // 104: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
+	25,  // 105: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
+	27,  // 106: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
+	31,  // 107: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
+	33,  // 108: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
+	35,  // 109: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
+	37,  // 110: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
+	42,  // 111: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
+	44,  // 112: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
+	47,  // 113: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
+	49,  // 114: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
+	52,  // 115: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
+	54,  // 116: postern.admin.v1.Admin.RouteFunctionCall:input_type -> postern.admin.v1.RouteFunctionCallRequest
+	56,  // 117: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
+	59,  // 118: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
+	64,  // 119: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
+	66,  // 120: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
+	68,  // 121: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
+	70,  // 122: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
+	72,  // 123: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
+	74,  // 124: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
+	80,  // 125: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
+	77,  // 126: postern.admin.v1.Admin.ReadRequests:input_type -> postern.admin.v1.ReadRequestsRequest
+	162, // 127: postern.admin.v1.Admin.ListFlows:input_type -> postern.admin.v1.ListFlowsRequest
+	163, // 128: postern.admin.v1.Admin.ReportFlows:input_type -> postern.admin.v1.ReportFlowsRequest
+	164, // 129: postern.admin.v1.Admin.CheckFlows:input_type -> postern.admin.v1.CheckFlowsRequest
+	165, // 130: postern.admin.v1.Admin.WatchOutages:input_type -> postern.admin.v1.WatchOutagesRequest
+	82,  // 131: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
+	84,  // 132: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
+	87,  // 133: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
+	166, // 134: postern.admin.v1.Admin.Check:input_type -> postern.admin.v1.CheckRequest
+	95,  // 135: postern.admin.v1.Admin.ListLabels:input_type -> postern.admin.v1.ListLabelsRequest
+	98,  // 136: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
+	101, // 137: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
+	106, // 138: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
+	110, // 139: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
+	116, // 140: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
+	112, // 141: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
+	114, // 142: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
+	121, // 143: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
+	119, // 144: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
+	104, // 145: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
+	7,   // 146: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
+	10,  // 147: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
+	13,  // 148: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
+	15,  // 149: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
+	17,  // 150: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
+	19,  // 151: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
+	22,  // 152: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
+	24,  // 153: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
+	26,  // 154: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
+	28,  // 155: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
+	32,  // 156: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
+	34,  // 157: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
+	36,  // 158: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
+	40,  // 159: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
+	43,  // 160: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
+	45,  // 161: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
+	48,  // 162: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
+	50,  // 163: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
+	53,  // 164: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
+	55,  // 165: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
+	57,  // 166: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
+	60,  // 167: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
+	65,  // 168: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
+	67,  // 169: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
+	69,  // 170: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
+	71,  // 171: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
+	73,  // 172: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
+	76,  // 173: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
+	81,  // 174: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
+	78,  // 175: postern.admin.v1.Admin.ReadRequests:output_type -> postern.admin.v1.ReadRequestsResponse
+	167, // 176: postern.admin.v1.Admin.ListFlows:output_type -> postern.admin.v1.ListFlowsResponse
+	168, // 177: postern.admin.v1.Admin.ReportFlows:output_type -> postern.admin.v1.ReportFlowsResponse
+	169, // 178: postern.admin.v1.Admin.CheckFlows:output_type -> postern.admin.v1.CheckFlowsResponse
+	170, // 179: postern.admin.v1.Admin.WatchOutages:output_type -> postern.admin.v1.WatchOutagesResponse
+	83,  // 180: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
+	85,  // 181: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
+	88,  // 182: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
+	171, // 183: postern.admin.v1.Admin.Check:output_type -> postern.admin.v1.CheckResponse
+	96,  // 184: postern.admin.v1.Admin.ListLabels:output_type -> postern.admin.v1.ListLabelsResponse
+	99,  // 185: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
+	102, // 186: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
+	107, // 187: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
+	111, // 188: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
+	117, // 189: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
+	113, // 190: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
+	115, // 191: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
+	122, // 192: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
+	120, // 193: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
+	105, // 194: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
+	146, // [146:195] is the sub-list for method output_type
+	97,  // [97:146] is the sub-list for method input_type
+	97,  // [97:97] is the sub-list for extension type_name
+	97,  // [97:97] is the sub-list for extension extendee
+	0,   // [0:97] is the sub-list for field type_name
 }
 
 func init() { file_postern_admin_v1_admin_proto_init() }
@@ -9709,15 +9821,15 @@ func file_postern_admin_v1_admin_proto_init() {
 	}
 	file_postern_admin_v1_check_proto_init()
 	file_postern_admin_v1_flow_proto_init()
-	file_postern_admin_v1_admin_proto_msgTypes[27].OneofWrappers = []any{}
-	file_postern_admin_v1_admin_proto_msgTypes[76].OneofWrappers = []any{}
+	file_postern_admin_v1_admin_proto_msgTypes[28].OneofWrappers = []any{}
+	file_postern_admin_v1_admin_proto_msgTypes[77].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_admin_v1_admin_proto_rawDesc), len(file_postern_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   139,
+			NumMessages:   140,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
