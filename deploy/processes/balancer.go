@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -130,6 +131,10 @@ func (f *apiBalancer) dialNodeWithRetries(ctx context.Context) (net.Conn, *membe
 
 func (f *apiBalancer) dialBestNode(ctx context.Context) (net.Conn, *member, error) {
 	nodes := f.nodes()
+	if slices.ContainsFunc(nodes, isAwake) {
+		// A paused node accepts connections, but never responds.
+		nodes = slices.DeleteFunc(slices.Clone(nodes), func(n *member) bool { return !isAwake(n) })
+	}
 	errs := []error{errors.New("no node runs")}
 	for _, healthy := range []bool{true, false} {
 		for _, n := range nodes {
@@ -144,6 +149,12 @@ func (f *apiBalancer) dialBestNode(ctx context.Context) (net.Conn, *member, erro
 		}
 	}
 	return nil, nil, errors.Join(errs...)
+}
+
+// isAwake reports whether a node runs and is not paused.
+func isAwake(n *member) bool {
+	paused, _ := n.flags()
+	return !paused && n.Running()
 }
 
 // isHealthy reports whether new clients may be sent to a node.
@@ -224,16 +235,15 @@ func (f *apiBalancer) recordHealth(n *member, ok bool) {
 	}
 }
 
-// closeUnhealthyConns closes the connections to unhealthy nodes, provided that some other node is healthy.
+// closeUnhealthyConns closes the connections to unhealthy nodes, provided that some other node is healthy. If no node is
+// healthy, it closes those to paused nodes, provided that some other node can still report its status.
 func (f *apiBalancer) closeUnhealthyConns() {
-	var lost []*member
-	works := false
-	for _, n := range f.nodes() {
-		works = works || f.isHealthy(n)
-		lost = append(lost, n)
-	}
-	if !works {
+	lost := f.nodes()
+	if !slices.ContainsFunc(lost, isAwake) {
 		return
+	}
+	if !slices.ContainsFunc(lost, f.isHealthy) {
+		lost = slices.DeleteFunc(slices.Clone(lost), isAwake)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
