@@ -2,7 +2,6 @@ package console
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"net/http"
 	"slices"
@@ -10,51 +9,11 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/internal/display/condition"
 	"github.com/posternhq/postern/internal/display/progress"
 	"github.com/posternhq/postern/internal/fault"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
-
-// Supervisor runs the processes of a cluster on this machine.
-type Supervisor interface {
-	// Call sends a request to the supervisor's HTTP API and decodes the response into out. in and out may
-	// be nil.
-	Call(ctx context.Context, method, path string, in, out any) error
-	// DirFlag returns the flag, with a leading space, that commands need to find the cluster. It returns ""
-	// if they need none.
-	DirFlag() string
-}
-
-// supervised is the status that the supervisor reports.
-type supervised struct {
-	Members []process
-	// Experiment is the title of the running experiment.
-	Experiment string
-	Faults     []struct {
-		ID, Fault string
-		LeftMS    int64 `json:"left_ms"`
-		Renewed   bool
-	}
-}
-
-// process is a member of a cluster of processes.
-type process struct {
-	Name, Role, State, Reason, Server string
-	Ready, Leader                     bool
-	Version, Lag                      uint64
-	AZs                               []string
-}
-
-// Commands returns the subcommands of `postern cluster` that apply to the process in its current state.
-func (p process) Commands() []string {
-	switch p.State {
-	case "ended":
-		return []string{"restart"}
-	case "paused":
-		return []string{"resume", "kill"}
-	}
-	return []string{"kill", "pause", "restart", "partition"}
-}
 
 // inForce is an active fault that the user can clear.
 type inForce struct{ ID, Text, Left string }
@@ -62,11 +21,11 @@ type inForce struct{ ID, Text, Left string }
 // overview is the page of the cluster.
 type overview struct {
 	*adminv1.StatusResponse
+	Cluster          condition.Cluster
 	Edges, Resolvers look
 	Faults           []inForce
-	// Processes is empty if the cluster has no supervisor. Unsupervised explains why a supervisor did not
-	// respond.
-	Processes    []process
+	// supervised is empty if the cluster has no supervisor. Unsupervised explains why a supervisor did not respond.
+	supervised   supervised
 	Unsupervised string
 	Offers       []offer
 	DirFlag      string
@@ -78,19 +37,6 @@ type overview struct {
 // offer is a button on the cluster page: a description of a fault, and the command that injects it.
 type offer struct{ What, Command string }
 
-// Label returns the text of the offer's button.
-func (o offer) Label() string {
-	switch {
-	case strings.HasPrefix(o.Command, "cluster kill"):
-		return "Kill leader"
-	case strings.HasPrefix(o.Command, "cluster partition"):
-		return "Isolate leader"
-	case strings.HasPrefix(o.Command, "cluster heal"):
-		return "Heal partitions"
-	}
-	return "Inject fault"
-}
-
 // OfferedCommands returns the commands behind the buttons that inject faults, each below its description.
 func (o overview) OfferedCommands() string {
 	var lines []string
@@ -100,21 +46,14 @@ func (o overview) OfferedCommands() string {
 	return strings.Join(lines, "\n")
 }
 
-// Listed returns the processes that the page shows. In a large cluster, it omits the edges that are ready,
-// unless the user asked for all processes.
-func (o overview) Listed() []process {
-	if len(o.Processes) <= manyServers {
-		return o.Processes
-	}
-	return slices.DeleteFunc(slices.Clone(o.Processes), func(p process) bool { return p.Role == string(fault.Edge) && p.Ready && !o.AllProcesses })
-}
+// IsSupervised reports whether the cluster's processes can be broken.
+func (o overview) IsSupervised() bool { return len(o.supervised.Members) > 0 }
 
-// Omitted returns the number of processes that Listed omits.
-func (o overview) Omitted() int { return len(o.Processes) - len(o.Listed()) }
+// KnowsPlaces reports whether Edges and Resolvers come from a leader.
+func (o overview) KnowsPlaces() bool { return condition.KnowsPlaces(o.StatusResponse) }
 
-// On returns the command with the word "leader" replaced by the current leader's name. If the command kills
-// the node that serves the request, the browser gets no response and sends the request again. With the name
-// fixed, the second request cannot kill the next leader.
+// On returns the command with the word "leader" replaced by the current leader's name. A browser that gets no
+// response sends its request again. With the name fixed, the second request cannot harm the next leader.
 func (o offer) On(leader string) string {
 	words := strings.Fields(o.Command)
 	for i, word := range words {
@@ -134,9 +73,6 @@ var (
 		{"New endpoints accept connections late", "fault add endpoints all late 30s --for 10m"},
 	}
 	processOffers = []offer{
-		{"The leader crashes", "cluster kill leader"},
-		{"The leader is cut off from all other processes", "cluster partition leader"},
-		{"All network partitions are healed", "cluster heal"},
 		{"The leader's links are slow", "fault add links leader followers delay 200ms --for 1m"},
 		{"The leader's disk hangs", "fault add disk leader hang --for 10s"},
 		{"The clock of a node is an hour ahead", "fault add clock n1 jump +1h --for 1m"},
@@ -150,7 +86,12 @@ func (v *visit) cluster() error {
 	if err != nil {
 		return err
 	}
-	return v.show("cluster", frame{Title: "Cluster", Live: "place settings dns-fault outage", Every: often, Data: page})
+	every := often
+	if page.IsSupervised() {
+		// An election takes about a second.
+		every = 1
+	}
+	return v.show("cluster", frame{Title: "Cluster", Live: "place settings dns-fault outage", Every: every, Data: page})
 }
 
 // clusterState returns the state of the nodes, edges and DNS servers, and the active faults.
@@ -162,6 +103,7 @@ func (v *visit) clusterState() (*overview, error) {
 	edges, resolvers := split(status.GetPlaces())
 	page := overview{
 		StatusResponse: status,
+		Cluster:        condition.Of(status),
 		Edges:          lookAt(edges, status.GetIndex()),
 		Resolvers:      lookAt(resolvers, status.GetIndex(), progress.FaultRemarks(status)...),
 		Offers:         dnsOffers,
@@ -192,7 +134,9 @@ func (o *overview) supervise(v *visit) {
 	}
 	o.DirFlag = v.cfg.Supervisor.DirFlag()
 	o.Experiment = s.Experiment
-	o.Processes = s.Members
+	s.parseFaults()
+	o.supervised = s
+	o.Cluster = s.describe(o.Cluster)
 	o.Offers = slices.Concat(processOffers, dnsOffers)
 	records := o.Faults
 	o.Faults = nil
@@ -213,26 +157,9 @@ func (o *overview) supervise(v *visit) {
 
 // Troubled returns the names of the nodes, edges, DNS servers and processes that need attention.
 func (o overview) Troubled() (names []string) {
-	note := func(name string) {
-		if !slices.Contains(names, name) {
-			names = append(names, name)
-		}
-	}
-	for _, n := range o.GetNodes() {
-		if !n.GetReachable() || n.GetProblem() != "" || n.GetDivergence() != "" || n.GetMissingContent() > 0 {
-			note(n.GetId())
-		}
-	}
-	for _, r := range slices.Concat(o.Edges.Remarks, o.Resolvers.Remarks) {
-		for _, id := range r.Places {
-			if r.Serious {
-				note(id)
-			}
-		}
-	}
-	for _, p := range o.Processes {
-		if !p.Ready {
-			note(p.Name)
+	for _, m := range o.Cluster.Members {
+		if m.State != condition.Ready && m.State != condition.Starting {
+			names = append(names, m.Name)
 		}
 	}
 	for _, u := range o.GetUnserved() {
@@ -241,7 +168,7 @@ func (o overview) Troubled() (names []string) {
 		}
 	}
 	for _, b := range o.GetUnservedBalancers() {
-		note(b.GetName())
+		names = appendDistinct(names, b.GetName())
 	}
 	return names
 }
@@ -249,7 +176,7 @@ func (o overview) Troubled() (names []string) {
 // Health returns the verdict on the cluster.
 func (o overview) Health() tag {
 	switch {
-	case o.GetLeader() == "":
+	case o.Cluster.Leader == "":
 		return tag{"No leader", "bad"}
 	case len(o.Troubled()) > 0 || o.Unsupervised != "":
 		return tag{"Degraded", "warn"}
@@ -263,43 +190,56 @@ func (o overview) Health() tag {
 
 // Examined states what the verdict of Health rests on.
 func (o overview) Examined() string {
-	count := map[string]int{}
-	for _, p := range o.GetPlaces() {
-		count[p.GetKind()]++
+	count := map[fault.Role]int{}
+	var silent []string
+	for _, m := range o.Cluster.Members {
+		if m.Version.IsCurrent {
+			count[m.Role]++
+		} else {
+			silent = append(silent, m.Name)
+		}
 	}
-	return fmt.Sprintf("Examined the reports of %s, %s, %s and %s, without sending a request.",
-		plural(len(o.GetNodes()), "node"),
-		plural(count["edge"], "edge"),
-		plural(count["authority"], "name server"),
-		plural(count["resolver"], "resolver"))
+	text := fmt.Sprintf("Examined the reports of %s, %s and %s, without sending a request.",
+		plural(count[fault.Node], "node"),
+		plural(count[fault.Edge], "edge"),
+		plural(count[fault.DNSServer], "DNS server"))
+	if len(silent) > 0 {
+		text += " There is no report from " + progress.Names(silent, 6) + "."
+	}
+	return text
 }
 
-// Sentence summarizes the health of the cluster in one sentence.
-func (o overview) Sentence() string {
-	if o.GetLeader() == "" {
-		voters, reachable := 0, 0
-		for _, n := range o.GetNodes() {
-			if n.GetRole() != "nonvoter" {
-				voters++
-				if n.GetReachable() {
-					reachable++
-				}
-			}
+// Delivery says how many edges are known to serve the newest version. It returns "" without a leader.
+func (o overview) Delivery() string {
+	if o.Cluster.Leader == "" {
+		return ""
+	}
+	edges := o.withRole(fault.Edge)
+	current := 0
+	for _, m := range edges {
+		if m.State == condition.Ready && m.Version.IsCurrent && m.Version.Number >= o.Cluster.Version {
+			current++
 		}
-		return fmt.Sprintf(
-			"The cluster has no leader: %d of %d voters are reachable, and an election needs %d. "+
-				"Until a leader is elected, nothing can be changed and edges serve their last configuration.",
-			reachable, voters, voters/2+1)
 	}
-	edges, _ := split(o.GetPlaces())
-	all, troubled := len(edges), o.Troubled()
-	edges = slices.DeleteFunc(edges, func(p *adminv1.Place) bool { return slices.Contains(troubled, p.GetId()) })
-	text := o.GetLeader() + " is the only node."
-	if n := len(o.GetNodes()); n > 1 {
-		text = fmt.Sprintf("%s is the leader of %d nodes.", o.GetLeader(), n)
+	return fmt.Sprintf("Version %d is on %s", o.Cluster.Version, ofAll(current, len(edges), "edge"))
+}
+
+func (o overview) withRole(role fault.Role) []condition.Member {
+	return slices.DeleteFunc(slices.Clone(o.Cluster.Members), func(m condition.Member) bool { return m.Role != role })
+}
+
+// Sentence summarizes the health of the cluster.
+func (o overview) Sentence() string {
+	if o.Cluster.Leader == "" {
+		return "The cluster has no leader: " + o.Cluster.Quorum.String() +
+			". Until a leader is elected, nothing can be changed and edges serve their last configuration."
 	}
-	text += fmt.Sprintf(" Version %d is on %s.", o.GetIndex(), ofAll(progress.Shows(edges, o.GetIndex()), all, "edge"))
-	if len(troubled) > 0 {
+	text := o.Cluster.Leader + " is the only node. "
+	if n := len(o.withRole(fault.Node)); n > 1 {
+		text = fmt.Sprintf("%s is the leader of %d nodes. ", o.Cluster.Leader, n)
+	}
+	text += o.Delivery() + "."
+	if troubled := o.Troubled(); len(troubled) > 0 {
 		text += " Needs attention: " + progress.Names(troubled, 4) + "."
 	}
 	return text

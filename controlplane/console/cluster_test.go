@@ -9,21 +9,22 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/posternhq/postern/internal/display/condition"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// With 200 edges, the cluster page lists only the edges that need attention, until the user asks for all.
+// With 200 edges, the cluster page shows one row and the edges that need attention, until the user asks for all.
 func TestManyEdges(t *testing.T) {
-	members := []process{{Name: "n1", Role: "node", State: "running", Ready: true}}
+	members := []process{{Process: condition.Process{Name: "n1", Role: "node", Ready: true}}}
 	for i := 1; i <= 200; i++ {
-		members = append(members, process{Name: fmt.Sprint("edge", i), Role: "edge", State: "running", Ready: i != 77})
+		members = append(members, process{Process: condition.Process{Name: fmt.Sprint("edge", i), Role: "edge", Ready: i != 77}})
 	}
 	status, err := json.Marshal(supervised{Members: members})
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := New(Config{Conn: policies{}, Supervisor: supervisor(status), Done: t.Context(), Logger: slog.New(slog.DiscardHandler)})
-	for path, want := range map[string]int{"/console/cluster": 1, "/console/cluster?all": 200} {
+	c := New(Config{Conn: withPlaces(edges(200, 42)...), Supervisor: supervisor(status), Done: t.Context(), Logger: slog.New(slog.DiscardHandler)})
+	for path, want := range map[string]int{"/console/cluster": maxRowCards + 1, "/console/cluster?all": 200} {
 		w := httptest.NewRecorder()
 		c.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
 		page := w.Body.String()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/faults"
+	"github.com/posternhq/postern/internal/display/condition"
 	"github.com/posternhq/postern/internal/fault"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
@@ -49,7 +50,7 @@ func (v *visit) carryOut(words []string, said *done) error {
 	case "cluster kill":
 		if v.hasEnded(rest) {
 			// The process has already exited, so report success. A browser repeats this request if the
-			// first attempt killed the node that was serving it. See offer.On.
+			// first attempt killed the node that was serving it.
 			return nil
 		}
 		return v.order(http.MethodPost, "/kill", map[string]any{"targets": rest}, said)
@@ -88,7 +89,7 @@ func (v *visit) carryOut(words []string, said *done) error {
 func (v *visit) hasEnded(name []string) bool {
 	var s supervised
 	return v.cfg.Supervisor != nil && v.cfg.Supervisor.Call(v.ctx, http.MethodGet, "/status", nil, &s) == nil &&
-		slices.ContainsFunc(s.Members, func(p process) bool { return slices.Equal(name, []string{p.Name}) && p.State == "ended" })
+		slices.ContainsFunc(s.Members, func(p process) bool { return slices.Equal(name, []string{p.Name}) && p.State == condition.Ended })
 }
 
 // order sends a command to the supervisor.

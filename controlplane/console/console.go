@@ -21,8 +21,8 @@
 //   - kinds.go implements the resource types that share a generic list page.
 //   - propagation.go shows how far changes have propagated, and changedeployment.go finds the changes
 //     that need a deployment.
-//   - cluster.go shows the cluster, clusterrun.go injects faults, and experiment.go shows a chaos
-//     experiment.
+//   - cluster.go shows the cluster, which clusterpicture.go and clusterlinks.go draw. clusterrun.go injects
+//     faults, and experiment.go shows a chaos experiment.
 //   - changes.go streams change notifications to browsers.
 //   - session.go handles signing in, and safety.go rejects cross-site requests.
 package console

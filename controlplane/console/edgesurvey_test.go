@@ -22,7 +22,9 @@ type reporting struct {
 }
 
 func (r reporting) Invoke(_ context.Context, _ string, _, response any, _ ...grpc.CallOption) error {
-	proto.Merge(response.(proto.Message), r.status)
+	if status, ok := response.(*adminv1.StatusResponse); ok {
+		proto.Merge(status, r.status)
+	}
 	return nil
 }
 

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/internal/display/condition"
 	"github.com/posternhq/postern/internal/display/progress"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
@@ -95,10 +96,10 @@ func TestOverview(t *testing.T) {
 	nodes := []*adminv1.Node{{Id: "n1", Role: "leader", Reachable: true}, {Id: "n2", Role: "follower"}, {Id: "n3", Role: "follower"}, {Id: "n4", Role: "nonvoter", Reachable: true}}
 	of := func(s *adminv1.StatusResponse) overview {
 		edges, _ := split(s.GetPlaces())
-		return overview{StatusResponse: s, Edges: lookAt(edges, s.GetIndex())}
+		return overview{StatusResponse: s, Cluster: condition.Of(s), Edges: lookAt(edges, s.GetIndex())}
 	}
 	o := of(&adminv1.StatusResponse{Index: 42, Nodes: nodes, Places: edges(200, 41)})
-	if got := o.Sentence(); len(o.Troubled()) == 0 || got != "The cluster has no leader: 1 of 3 voters are reachable, and an election needs 2. Until a leader is elected, nothing can be changed and edges serve their last configuration." {
+	if got := o.Sentence(); len(o.Troubled()) == 0 || got != "The cluster has no leader: 1 of 3 voters can be reached, and an election needs 2. Until a leader is elected, nothing can be changed and edges serve their last configuration." {
 		t.Errorf("the summary is %q, want it to report the missing leader", got)
 	}
 	for _, n := range nodes {
@@ -109,7 +110,7 @@ func TestOverview(t *testing.T) {
 		t.Errorf("the summary is %q, want it to report no trouble", got)
 	}
 	o = of(&adminv1.StatusResponse{Index: 42, Leader: "n1", Nodes: nodes, Places: edges(200, 42)})
-	o.Processes = []process{{Name: "n1", Ready: true}, {Name: "edge7"}}
+	o.Cluster = o.Cluster.Supervised([]condition.Process{{Name: "n1", Ready: true}, {Name: "edge7"}}, nil)
 	if got := o.Sentence(); got != "n1 is the leader of 4 nodes. Version 42 is on 199 of 200 edges. Needs attention: edge7." {
 		t.Errorf("the summary is %q, want it to name edge7", got)
 	}
@@ -216,7 +217,7 @@ func TestFaultsOfSupervisor(t *testing.T) {
 	o := overview{Faults: []inForce{{ID: "dns-down@ns2", Text: "dns ns2 down"}, {ID: "dns-lag@ns3", Text: "dns ns3 lag 5m", Left: "until it is cleared"}}}
 	o.supervise(&visit{Console: New(Config{Supervisor: status})})
 	want := []inForce{{"1", "dns ns2 down", "for 1m0s"}, {"2", "dns ns2 down", "while its command runs"}, {"3", "links edge1 n1 blackhole", "until it is cleared"}, {"dns-lag@ns3", "dns ns3 lag 5m", "until it is cleared"}}
-	if !slices.Equal(o.Faults, want) || len(o.Processes) != 1 {
+	if !slices.Equal(o.Faults, want) || len(o.supervised.Members) != 1 {
 		t.Errorf("overview = %+v, want one process and the faults %+v", o, want)
 	}
 }

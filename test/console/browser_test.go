@@ -76,7 +76,9 @@ func (b *tab) listen() {
 				return
 			}
 			b.mu.Lock()
-			expected := b.offline && strings.Contains(m.Text, "net::ERR_") || b.refused && strings.Contains(m.Text, "status of 403")
+			// The browser and htmx both report a request whose node has stopped.
+			unanswered := strings.Contains(m.Text, "net::ERR_") || strings.Contains(m.Text, "Failed to fetch")
+			expected := b.offline && unanswered || b.refused && strings.Contains(m.Text, "status of 403")
 			if !expected {
 				b.messages = append(b.messages, fmt.Sprintf("%s: %s %s", m.Type, m.Text, m.URL))
 			}

@@ -1,0 +1,122 @@
+package console_test
+
+import (
+	"fmt"
+	"net/url"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/posternhq/postern/deploy/processes"
+	"github.com/posternhq/postern/test/clusters"
+	"github.com/posternhq/postern/test/optional"
+	"github.com/posternhq/postern/test/poll"
+)
+
+// draws waits until the page has an element that matches a selector.
+func (b *tab) draws(selector string) {
+	b.Helper()
+	poll.Until(b, "the page draws "+selector, func() bool {
+		return look[bool](b, fmt.Sprintf("document.querySelector(%q) !== null", selector))
+	})
+}
+
+// order clicks a button of a process's card, such as "Kill n1".
+func (b *tab) order(label string) {
+	b.Helper()
+	b.click(".process button", "e.ariaLabel === words", label)
+}
+
+// leaderBesides waits until the picture shows a leader other than the given node, and returns its name.
+func (b *tab) leaderBesides(former string) (leader string) {
+	b.Helper()
+	poll.Until(b, "the picture shows a new leader", func() bool {
+		leader = look[string](b, `document.querySelector(".is-leader b")?.innerText ?? ""`)
+		return leader != "" && leader != former
+	})
+	return leader
+}
+
+// TestClusterPicture breaks and repairs five nodes by the picture's buttons, without reloading the page.
+func TestClusterPicture(t *testing.T) {
+	chromium(t)
+	curl := optional.Tool(t, "curl")
+	binary := must(clusters.Build(t.Context(), t.TempDir()))(t)
+	dir := filepath.Join(t.TempDir(), "cluster")
+	postern := func(args ...string) string {
+		t.Helper()
+		command := exec.Command(binary, args...)
+		command.Env = append(command.Environ(), "POSTERN_CLUSTER_DIR="+dir)
+		out, err := command.CombinedOutput()
+		if err != nil {
+			t.Fatalf("postern %v: %v\n%s", args, err, out)
+		}
+		return string(out)
+	}
+	postern("cluster", "up", "--ports", "auto", "--nodes", "5", "--edges", "3", "--dns-profile", "instant")
+	t.Cleanup(func() { postern("cluster", "down") })
+	_, state, err := processes.Load(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	site := "http://" + state.Addresses.API
+	_, page := reader{t, state.Addresses.API}.read("/console/example", url.Values{})
+	host := regexp.MustCompile(`\b[a-z0-9]{10}\.execute-api\.us-west-2\.amazonaws\.com`).FindString(page)
+	postern("wait", "--latest", "--api", site)
+
+	b := openTab(t, site)
+	b.mu.Lock()
+	b.offline = true
+	b.mu.Unlock()
+	b.as(1280, "light")
+	b.do(chromedp.EmulateViewport(1280, 950))
+	b.goTo("/console/")
+	b.draws("#check .tag.good")
+	b.goTo("/console/cluster")
+	first := b.leaderBesides("")
+	b.order("Isolate " + first)
+	second := b.leaderBesides(first)
+	b.until(second + " is elected leader in term")
+	b.until(first + " is cut off")
+	b.draws("#link-" + first + "-edge1.cut")
+
+	others := slices.DeleteFunc([]string{"n1", "n2", "n3", "n4", "n5"}, func(n string) bool { return n == first || n == second })
+	b.order("Kill " + others[2])
+	b.until(others[2] + " has ended")
+	postern("fault", "add", "links", second, others[1], "delay", "40ms", "--for", "10m")
+	b.draws("#replication path.slow")
+	const deliveredEverywhere = `#summary[data-news$="all 3 edges"]`
+	b.draws(deliveredEverywhere)
+	before := look[string](b, `document.getElementById("summary").dataset.news`)
+	b.press("Send a change")
+	b.until("Ran postern dns advance 1ms")
+	b.draws(fmt.Sprintf("%s:not([data-news=%q])", deliveredEverywhere, before))
+	b.shoot("body", "console-cluster.png")
+
+	b.order("Pause " + others[0])
+	b.until(others[0] + " is paused")
+	b.until("The cluster has no leader")
+	b.draws(`#edge-edge1[data-news="edge1 is serving"]`)
+	card := look[string](b, `document.getElementById("edge-edge1").innerText`)
+	if !strings.Contains(card, "s ago") || strings.Contains(card, "connected to") {
+		t.Errorf("without a leader, an edge's card reads %q, want its last known version and no node", card)
+	}
+	pets := postern("vpc", "exec", "--api", site, "default", "--", curl, "-sS", "-m", "60", "https://"+host+"/test/pets")
+	if !strings.Contains(pets, `"cat"`) {
+		t.Errorf("without a leader, the first client of a VPC got %q, want the pets", pets)
+	}
+
+	b.press("Repair all links")
+	b.draws("#node-" + first + ".is-good")
+	b.order("Resume " + others[0])
+	b.draws("#node-" + others[0] + ".is-good")
+	b.order("Start " + others[2])
+	b.until("Healthy")
+	b.as(400, "dark")
+	b.accessible("the picture")
+}
