@@ -80,7 +80,7 @@ type MemberStatus struct {
 	// Server is the node from which an edge or a DNS server gets its configuration.
 	Server string `json:"server,omitempty"`
 	// Version is the configuration version that the member serves, and Lag is how many versions it is
-	// behind.
+	// behind. Both are the last known values; Status.Condition reports whether they are current.
 	Version uint64 `json:"version"`
 	Lag     uint64 `json:"lag"`
 	// Advice says how to finish or undo the member's addition or removal, if that is unfinished.
@@ -141,8 +141,20 @@ func (s *Supervisor) Status(ctx context.Context) Status {
 	for i := range out.Members {
 		out.Members[i].fillFromCluster(cluster)
 	}
-	out.Condition = new(out.correct(condition.Of(cluster)))
+	out.setCondition(condition.Of(cluster))
 	return out
+}
+
+// setCondition stores the corrected condition, and fills in the last known version of members that lack a version.
+func (s *Status) setCondition(reported condition.Cluster) {
+	s.Condition = new(s.correct(reported))
+	for i := range s.Members {
+		m := &s.Members[i]
+		if last := s.Condition.Members[i].Version.Number; m.Version == 0 && last > 0 {
+			m.Version = last
+			m.Lag = max(s.Version, last) - last
+		}
+	}
 }
 
 // fetchClusterStatus returns the cluster's status from the best-informed node: a node that names a working leader, or

@@ -28,6 +28,8 @@ STATE is ready, not ready, paused, restarting, ended, one of the states of poste
   no leader  The node runs, but the cluster has no leader.
   serving    The edge or DNS server is ready, but no leader can confirm its version.
 
+With -o json, .members contains the last known versions, and .condition.members[].version.current tells whether each is current.
+
 Examples:
   postern cluster status
   postern cluster status --watch
