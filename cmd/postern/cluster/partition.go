@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"io"
 	"strings"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
@@ -81,5 +82,22 @@ func (c *healCmd) Run(ctx context.Context, g *cli.Globals) error {
 	default:
 		cli.Fprintln(g.Stdout, "healed")
 	}
+	var remaining struct {
+		Faults []processes.Held `json:"faults"`
+	}
+	// The partitions have ended, so a failure to list the other faults does not fail the command.
+	if g.Output != "json" && c.Call(ctx, "GET", "/faults", nil, &remaining) == nil {
+		printRemainingFaults(g.Stderr, remaining.Faults)
+	}
 	return nil
+}
+
+func printRemainingFaults(w io.Writer, faults []processes.Held) {
+	if len(faults) == 0 {
+		return
+	}
+	cli.Fprintln(w, "Other faults are still active, and `postern fault clear` ends them:")
+	for _, held := range faults {
+		cli.Fprintf(w, "  %s\n", held.Fault.String())
+	}
 }

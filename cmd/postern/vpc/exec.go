@@ -184,6 +184,9 @@ func (c *execCmd) Run(ctx context.Context, g *cli.Globals) error {
 			return err
 		}
 	}
+	if warning := outageWarning(ctx, admin, place); warning != "" {
+		cli.Fprintln(g.Stderr, "postern: warning: "+warning)
+	}
 	if err := preparing.Wait(); err != nil {
 		return err
 	}
