@@ -10,6 +10,7 @@ import (
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/traffic"
 	"github.com/posternhq/postern/dnsprop/propagation"
+	"github.com/posternhq/postern/dnsprop/resolver"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -36,6 +37,8 @@ type DNSLimits struct {
 	TTL uint32
 	// Removed is how long after its removal a name may still resolve, or 0 if that is unknown.
 	Removed time.Duration
+	// Added is how long after its creation a name may still be missing.
+	Added time.Duration
 	// Speed is the speed of the DNS clock.
 	Speed float64
 }
@@ -51,16 +54,36 @@ func DNSLimitsFor(s *adminv1.Settings) (DNSLimits, error) {
 		// The DNS clock is frozen, so cache entries never expire.
 		return DNSLimits{TTL: 1 << 31}, err
 	}
+	cache, err := resolver.ParseOptions(profile.Resolver)
+	if err != nil {
+		return DNSLimits{}, err
+	}
+	// A server's own options can override the profile's, so only the options that extend a limit count.
+	ttl := max(profile.PositiveTTL, cache.TTL.Min)
+	negativeTTL := max(profile.NegativeTTL, cache.NegativeTTL.Min)
+	if cache.ServeStale > 0 {
+		ttl = max(ttl, resolver.StaleTTL)
+	}
+	delay := profile.MaxDelay() + profile.Lag
 	real := func(d time.Duration) time.Duration { return time.Duration(float64(d) / s.GetDnsSpeed()) }
-	out := DNSLimits{TTL: uint32(real(profile.PositiveTTL) / time.Second), Speed: s.GetDnsSpeed()}
+	out := DNSLimits{
+		TTL:   uint32(real(ttl) / time.Second),
+		Added: real(profile.Endpoint.Max() + delay + negativeTTL),
+		Speed: s.GetDnsSpeed(),
+	}
 	if profile.Lost == 0 && !profile.Reorder {
-		out.Removed = real(profile.MaxDelay()+profile.Lag+profile.PositiveTTL) + removalGrace
+		out.Removed = real(delay+ttl+cache.ServeStale) + removalGrace
 	}
 	return out, nil
 }
 
+// maxAwaitedAddition leaves a margin below the time that guarantee 11 allows for convergence.
+const maxAwaitedAddition = 25 * time.Second
+
 // TooSlowToAwait reports whether DNS changes take so long, or may be lost, that a run cannot wait for them.
-func (t DNSLimits) TooSlowToAwait() bool { return t.Removed == 0 || t.Removed > check.Quick }
+func (t DNSLimits) TooSlowToAwait() bool {
+	return t.Removed == 0 || t.Removed > check.Quick || t.Added > maxAwaitedAddition
+}
 
 // ClockSpeedLine returns the history line that records the speed of the DNS clock.
 func (t DNSLimits) ClockSpeedLine() history.Line {
