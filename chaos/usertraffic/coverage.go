@@ -34,6 +34,15 @@ type Gap struct {
 	Edge string
 	// Why is a clause, such as "edge1 did not report its requests".
 	Why string
+	// Unreported is true if the edge's record of requests is incomplete. ProcessFault is true if the experiment killed,
+	// paused or restarted a process.
+	Unreported   bool
+	ProcessFault bool
+}
+
+// IsEffectOf reports whether g only records that an edge stopped reporting under the fault of another gap.
+func (g Gap) IsEffectOf(other Gap) bool {
+	return g.Unreported && other.ProcessFault && g.Edge == other.Edge && g.Overlaps(other.Period)
 }
 
 // Flow is the traffic from one VPC to one API.
@@ -122,7 +131,8 @@ func (c *Collector) Add(l history.Line) {
 		c.countRedirects(l, period)
 		c.addReserves(l, period.From)
 	case history.Unseen:
-		c.gaps = append(c.gaps, Gap{Period: period, Edge: l.Target, Why: strings.TrimSpace(l.Target + " " + l.Value)})
+		why := strings.TrimSpace(l.Target + " " + l.Value)
+		c.gaps = append(c.gaps, Gap{Period: period, Edge: l.Target, Why: why, Unreported: l.Target != ""})
 	case history.PathChange:
 		// Changes before the first request only prepare the experiment.
 		if c.hasRequestBefore(period.From) {
@@ -133,7 +143,7 @@ func (c *Collector) Add(l history.Line) {
 		for _, edge := range edgesWithUnseenFailures(l) {
 			c.open[l.Key] = append(c.open[l.Key], len(c.gaps))
 			why := fmt.Sprintf("the fault %q can stop or delay requests before an edge sees them", l.Value)
-			c.gaps = append(c.gaps, Gap{Period: Period{period.From, forever}, Edge: edge, Why: why})
+			c.gaps = append(c.gaps, Gap{Period: Period{period.From, forever}, Edge: edge, Why: why, ProcessFault: isProcessFault(l)})
 		}
 	case history.Healed:
 		for _, i := range c.open[l.Key] {
@@ -222,13 +232,17 @@ func (c *Collector) hasRequestBefore(t time.Time) bool {
 	return false
 }
 
+func isProcessFault(l history.Line) bool {
+	// Parse fails only for a restart, which is a fault of a process.
+	f, err := fault.Parse(l.Value)
+	return err != nil || f.Kind == fault.Process
+}
+
 // edgesWithUnseenFailures returns the edges whose clients a fault can affect without the edge noticing. An empty name
 // means all edges.
 func edgesWithUnseenFailures(l history.Line) (edges []string) {
-	// Parse fails only for a restart, which is a fault of a process.
-	f, err := fault.Parse(l.Value)
-	switch {
-	case err != nil, f.Kind == fault.Process:
+	switch f, _ := fault.Parse(l.Value); {
+	case isProcessFault(l):
 	case f.Kind == fault.Link && slices.Contains(l.Members, fault.Clients):
 	case f.Kind == fault.DNS && (f.Effect == fault.Down || f.Effect == fault.ServFail), f.IsOutage() && f.Kind != fault.Function:
 		return []string{""}

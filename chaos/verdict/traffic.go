@@ -383,11 +383,19 @@ func noteTrafficCoverageLimits(result *evidence.Result, e *experiment.Experiment
 	if seen.Redirects > 0 {
 		result.Exclude("Redirects count as successes, wherever they lead. The edges reported %s.", pluralize(seen.Redirects, "redirect"))
 	}
-	var reasons []string
+	if seen.Requests == 0 && !expectsUserRequests(e, j) {
+		return
+	}
 	for _, gap := range seen.Gaps {
-		if !slices.Contains(reasons, gap.Why) {
-			reasons = append(reasons, gap.Why)
+		if !slices.ContainsFunc(seen.Gaps, gap.IsEffectOf) {
 			result.Exclude("Some of your requests may be missing, because %s.", gap.Why)
 		}
 	}
+}
+
+// expectsUserRequests reports whether the experiment runs anything that can send requests, or measures only the user's.
+func expectsUserRequests(e *experiment.Experiment, j *runner.Journal) bool {
+	return len(declaredClients(e)) > 0 || slices.ContainsFunc(allRuns(j), func(r *runner.Run) bool {
+		return r.PosternProvider() == nil || r.PosternProvider().Calls == calls.Own
+	})
 }

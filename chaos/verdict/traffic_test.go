@@ -13,6 +13,7 @@ import (
 
 	"github.com/posternhq/postern/chaos/calls"
 	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/runner"
 	"github.com/posternhq/postern/chaos/usertraffic"
 	"github.com/posternhq/postern/internal/evidence"
@@ -178,5 +179,35 @@ func TestAdjacentProbesAreNoClient(t *testing.T) {
 	busy := []usertraffic.Period{{From: at(0), To: at(2)}, {From: at(1), To: at(3)}}
 	if got := periodsNotCoveredBy(senders, busy); !slices.Equal(got, busy[1:]) {
 		t.Errorf("periods that the probes did not send: got %v, want %v", got, busy[1:])
+	}
+}
+
+func TestOnlyApplicableGapsAreNoted(t *testing.T) {
+	for name, c := range map[string]struct {
+		measured, silentEdge string
+		requests, want       int
+	}{
+		"no client":              {"edge2", "edge1", 0, 0},
+		"an expected client":     {"own", "edge1", 0, 1},
+		"a client":               {"edge2", "edge1", 1, 1},
+		"an unexplained restart": {"edge2", "edge2", 1, 2},
+	} {
+		e, _ := experiment.Parse([]byte("title: t\n" +
+			"method: [{type: probe, name: p, tolerance: [0, 1], provider: {type: postern, errors: " + c.measured + "}}]"))
+		clock := &fastClock{}
+		j, err := runner.Execute(t.Context(), runner.Config{Experiment: e, Cluster: healthy{clock: clock}, Sched: clock})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var collector usertraffic.Collector
+		collector.Add(history.Line{Kind: history.Fault, Value: "process edge1 kill", Members: []string{"edge1"}, Call: 2})
+		collector.Add(history.Line{Kind: history.Unseen, Target: c.silentEdge, Value: "was restarted", Call: 1, Return: 3})
+		seen := collector.Coverage(epoch)
+		seen.Requests = c.requests
+		var result evidence.Result
+		noteTrafficCoverageLimits(&result, e, j, seen)
+		if len(result.Scope) != c.want {
+			t.Errorf("%s: got %q, want %d caveats", name, result.Scope, c.want)
+		}
 	}
 }
