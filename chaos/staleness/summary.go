@@ -97,9 +97,14 @@ func (p *Place) Quantile(fraction float64) Duration {
 	return Duration(p.distribution().quantile(fraction))
 }
 
-// DescribeQuantile formats Quantile for people.
+// DescribeQuantile formats Quantile for people. If the median is only known to be under the sampling interval, so is
+// every other quantile below that interval, so that a row of quantiles never seems to decrease.
 func (p *Place) DescribeQuantile(fraction float64) string {
-	return p.Quantile(fraction).OrUnder(p.Interval)
+	estimate := p.Quantile(fraction)
+	if estimate < p.Interval && p.Quantile(0.5) == 0 {
+		estimate = 0
+	}
+	return estimate.OrUnder(p.Interval)
 }
 
 // UpperBound returns a time that no commit exceeded, including the commits that no request followed closely. It returns
