@@ -19,7 +19,7 @@ import (
 func LayoutOf(c experiment.Cluster) processes.Layout {
 	layout := processes.Layout{Nodes: c.Nodes, Edges: c.Edges, Settings: load.TemporaryClusterSettings()}
 	if c.DNSProfile != "" {
-		layout.Settings = &adminv1.Settings{DnsProfile: &c.DNSProfile}
+		layout.Settings = &adminv1.Settings{DnsProfile: &c.DNSProfile, CustomDnsProfile: c.CustomDNS}
 	}
 	if c.DNSSpeed > 1 {
 		layout.Settings.DnsSpeed = &c.DNSSpeed
@@ -61,6 +61,7 @@ func DescribeCluster(ctx context.Context, dir string) (experiment.Cluster, error
 	// Ignore the error, because an experiment may begin on a cluster without a leader.
 	response, _ := adminv1.NewAdminClient(conn).GetSettings(ctx, &adminv1.GetSettingsRequest{})
 	c.DNSProfile = cmp.Or(response.GetSettings().GetDnsProfile(), "(unknown)")
+	c.CustomDNS = response.GetSettings().GetCustomDnsProfile()
 	c.DNSSpeed = response.GetSettings().GetDnsSpeed()
 	return c, nil
 }

@@ -3,6 +3,7 @@ package experiment
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,9 +11,13 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
+	"github.com/posternhq/postern/dnsprop/profilefile"
 	"github.com/posternhq/postern/dnsprop/propagation"
 	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/file/document"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
 // These constants describe the size of a temporary or simulated cluster.
@@ -31,6 +36,8 @@ type Cluster struct {
 	DNSProfile   string          `yaml:"dns_profile,omitempty" json:"dns_profile,omitempty"`
 	DNSSpeed     float64         `yaml:"dns_speed,omitempty" json:"dns_speed"`
 	MaxStaleness StalenessBounds `yaml:"max_staleness,omitempty" json:"max_staleness_ms,omitempty"`
+	// CustomDNS is the content of the profile DNSProfile, or nil if that profile is built in.
+	CustomDNS *statev1.DnsProfile `yaml:"-" json:"-"`
 }
 
 // StalenessBounds holds how long edges serve without contact to the nodes, by an edge's name or by AllEdges. A bound of
@@ -111,7 +118,10 @@ func (b StalenessBounds) CheckEdges(count int) error {
 func (c Cluster) Or(other Cluster) Cluster {
 	c.Nodes = cmp.Or(c.Nodes, other.Nodes)
 	c.Edges = cmp.Or(c.Edges, other.Edges)
-	c.DNSProfile = cmp.Or(c.DNSProfile, other.DNSProfile)
+	if c.DNSProfile == "" {
+		c.DNSProfile = other.DNSProfile
+		c.CustomDNS = other.CustomDNS
+	}
 	c.DNSSpeed = cmp.Or(c.DNSSpeed, other.DNSSpeed)
 	if c.MaxStaleness == nil {
 		c.MaxStaleness = other.MaxStaleness
@@ -139,6 +149,8 @@ func (c Cluster) Unmet(actual Cluster) string {
 		return wording.Counted(c.Edges, "edge")
 	case wanted.DNSProfile != actual.DNSProfile:
 		return "the DNS profile " + c.DNSProfile
+	case !proto.Equal(wanted.CustomDNS, actual.CustomDNS):
+		return "other values in the DNS profile " + c.DNSProfile
 	case wanted.DNSSpeed != actual.DNSSpeed:
 		return fmt.Sprintf("the DNS speed %g", c.DNSSpeed)
 	case c.MaxStaleness.CheckEdges(actual.Edges) != nil:
@@ -155,6 +167,9 @@ func (c Cluster) String() string {
 	if c.DNSProfile != "" {
 		dns = "the DNS profile " + c.DNSProfile
 	}
+	if c.CustomDNS != nil {
+		dns += fmt.Sprintf(" (custom, TTL %ds)", c.CustomDNS.GetPositiveTtl())
+	}
 	if c.DNSSpeed != 0 && c.DNSSpeed != 1 {
 		dns += fmt.Sprintf(" at %g times real time", c.DNSSpeed)
 	}
@@ -163,14 +178,9 @@ func (c Cluster) String() string {
 
 func (p *parser) parseCluster(v *document.Value) (c Cluster) {
 	p.parseStrictMap(v, "the cluster", keyParsers{
-		"nodes": p.countParser(&c.Nodes, "nodes", MaxNodes),
-		"edges": p.countParser(&c.Edges, "edges", MaxEdges),
-		"dns_profile": func(v *document.Value) {
-			c.DNSProfile = v.Text
-			if _, err := propagation.ResolveProfile(v.Text, nil); err != nil {
-				p.errorf(v, "%v", err)
-			}
-		},
+		"nodes":       p.countParser(&c.Nodes, "nodes", MaxNodes),
+		"edges":       p.countParser(&c.Edges, "edges", MaxEdges),
+		"dns_profile": func(v *document.Value) { c.DNSProfile, c.CustomDNS = p.parseDNSProfile(v) },
 		"dns_speed": func(v *document.Value) {
 			c.DNSSpeed, _ = v.Float()
 			if !(c.DNSSpeed >= 1 && c.DNSSpeed <= MaxDNSSpeed) {
@@ -183,6 +193,23 @@ func (p *parser) parseCluster(v *document.Value) (c Cluster) {
 		p.errorf(v.Get("max_staleness"), "%v", err)
 	}
 	return c
+}
+
+// parseDNSProfile reads the name of a built-in profile, or the keys of a custom profile.
+func (p *parser) parseDNSProfile(v *document.Value) (name string, custom *statev1.DnsProfile) {
+	var err error
+	if v.Kind == document.Map {
+		name, custom, err = profilefile.ParseValue(v, nil)
+	} else {
+		name = v.Text
+		_, err = propagation.ResolveProfile(name, nil)
+	}
+	if located, ok := errors.AsType[*document.Error](err); ok {
+		p.errs = append(p.errs, located)
+	} else if err != nil {
+		p.errorf(v, "%v", err)
+	}
+	return name, custom
 }
 
 // parseStalenessBounds reads one time for all edges, or a time for each named edge.

@@ -7,6 +7,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/posternhq/postern/dnsprop/profilefile"
 	"github.com/posternhq/postern/dnsprop/propagation"
 	"github.com/posternhq/postern/internal/file/document"
 )
@@ -17,8 +18,9 @@ func (e *Experiment) TextOn(c Cluster, original []byte) ([]byte, error) {
 	if reflect.DeepEqual(c, e.ClusterWith(Cluster{})) {
 		return original, nil
 	}
-	if _, err := propagation.ResolveProfile(c.DNSProfile, nil); err != nil {
-		// A file cannot state the custom profile of a running cluster.
+	if _, err := propagation.ResolveProfile(c.DNSProfile, c.CustomDNS); err != nil {
+		// The profile of a running cluster can be unknown.
+		c.CustomDNS = nil
 		c.DNSProfile = ""
 	}
 	if len(c.MaxStaleness) == 0 {
@@ -35,8 +37,14 @@ func (e *Experiment) TextOn(c Cluster, original []byte) ([]byte, error) {
 		extensions.Content = append(extensions.Content, &yaml.Node{Kind: yaml.MappingNode})
 		ensureKey(extensions.Content[own], "name").SetString("postern")
 	}
-	if err := ensureKey(extensions.Content[own], "cluster").Encode(c); err != nil {
+	cluster := ensureKey(extensions.Content[own], "cluster")
+	if err := cluster.Encode(c); err != nil {
 		return nil, err
+	}
+	if c.CustomDNS != nil {
+		if err := ensureKey(cluster, "dns_profile").Encode(profilefile.Format(c.DNSProfile, c.CustomDNS)); err != nil {
+			return nil, err
+		}
 	}
 	var text bytes.Buffer
 	encoder := yaml.NewEncoder(&text)

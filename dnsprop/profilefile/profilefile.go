@@ -7,7 +7,6 @@
 package profilefile
 
 import (
-	"errors"
 	"io/fs"
 	"math"
 	"time"
@@ -29,12 +28,17 @@ func Parse(text []byte, files fs.FS) (name string, content *statev1.DnsProfile, 
 	if err != nil {
 		return "", nil, err
 	}
+	return ParseValue(file, files)
+}
+
+// ParseValue is like Parse for a profile inside another document. If files is nil, the profile cannot name files.
+func ParseValue(profile *document.Value, files fs.FS) (name string, content *statev1.DnsProfile, err error) {
 	p := parser{files: files, content: &statev1.DnsProfile{}}
-	if err := forEachKey(file, p.parseKey); err != nil {
+	if err := forEachKey(profile, p.parseKey); err != nil {
 		return "", nil, err
 	}
 	if p.name == "" {
-		return "", nil, errors.New("1:1: the profile has no name")
+		return "", nil, profile.Errorf("the profile has no name")
 	}
 	return p.name, p.content, nil
 }
@@ -121,13 +125,9 @@ func (p *parser) parseDistribution(v *document.Value) (*statev1.DelayDistributio
 				"sigma":  parseInto(&d.Sigma, parseNumber),
 			})
 		case "empirical":
-			name, err := parseString(v)
+			e, err := p.parseMeasuredDelays(v)
 			if err != nil {
 				return err
-			}
-			e, err := p.readMeasuredDelays(name)
-			if err != nil {
-				return v.Errorf("%v", err)
 			}
 			for _, delay := range e {
 				d.Values = append(d.Values, int64(delay))
@@ -140,6 +140,33 @@ func (p *parser) parseDistribution(v *document.Value) (*statev1.DelayDistributio
 		err = v.Errorf("a distribution is missing: fixed, uniform, lognormal or empirical")
 	}
 	return d, err
+}
+
+// parseMeasuredDelays parses a list of durations, or reads the file that v names.
+func (p *parser) parseMeasuredDelays(v *document.Value) (propagation.Empirical, error) {
+	var delays []time.Duration
+	for _, item := range v.Items {
+		delay, err := parseNanoseconds(item)
+		if err != nil {
+			return nil, err
+		}
+		delays = append(delays, time.Duration(delay))
+	}
+	if len(delays) > 0 {
+		return propagation.NewEmpirical(delays), nil
+	}
+	if p.files == nil || v.Kind == document.List {
+		return nil, v.Errorf("must be a list of delays, for example [1s, 2.5s]")
+	}
+	name, err := parseString(v)
+	if err != nil {
+		return nil, err
+	}
+	measured, err := p.readMeasuredDelays(name)
+	if err != nil {
+		return nil, v.Errorf("%v", err)
+	}
+	return measured, nil
 }
 
 // parseRequiredKeys reads a mapping that must contain exactly the wanted keys.

@@ -12,21 +12,28 @@ import (
 
 	"github.com/posternhq/postern/chaos"
 	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/dnsprop/propagation"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
+
+const dnsProfileFileFlag = "--dns-profile-file"
 
 // layout contains the flags that describe a temporary or simulated cluster.
 type layout struct {
-	Nodes        int      `default:"3" help:"Control-plane nodes of the temporary or simulated cluster. These flags override the cluster that an experiment states." placeholder:"N"`
-	Edges        int      `default:"2" help:"Edges of that cluster." placeholder:"N"`
-	DNSProfile   string   `name:"dns-profile" help:"How fast DNS changes propagate in that cluster: instant, fast, aws or hostile. By default they take 100 ms, and answers have a TTL of 2 s." placeholder:"NAME"`
-	DNSSpeed     *float64 `name:"dns-speed" help:"Speed of that cluster's DNS clock: 60 runs a minute in a second. The default is 1." placeholder:"N"`
-	MaxStaleness []string `help:"How long that cluster's edges serve without contact to the nodes: 30s for all edges, or edge2=30s for one. 0 means no bound." placeholder:"[EDGE=]DURATION"`
+	Nodes          int      `default:"3" help:"Control-plane nodes of the temporary or simulated cluster. These flags override the cluster that an experiment states." placeholder:"N"`
+	Edges          int      `default:"2" help:"Edges of that cluster." placeholder:"N"`
+	DNSProfile     string   `name:"dns-profile" help:"How fast DNS changes propagate in that cluster: instant, fast, aws or hostile. By default they take 100 ms, and answers have a TTL of 2 s." placeholder:"NAME"`
+	DNSProfileFile string   `name:"dns-profile-file" help:"YAML file with a custom profile, instead of --dns-profile." placeholder:"FILE" type:"path"`
+	DNSSpeed       *float64 `name:"dns-speed" help:"Speed of that cluster's DNS clock: 60 runs a minute in a second. The default is 1." placeholder:"N"`
+	MaxStaleness   []string `help:"How long that cluster's edges serve without contact to the nodes: 30s for all edges, or edge2=30s for one. 0 means no bound." placeholder:"[EDGE=]DURATION"`
 
 	// typed lists the flags on the command line, which override a file even if they have their default values.
 	typed []string
 	// bounds is the parsed MaxStaleness, or nil.
 	bounds experiment.StalenessBounds
+	// dns holds the profile of DNSProfile or DNSProfileFile.
+	dns *adminv1.Settings
 }
 
 // AfterApply is called by kong.
@@ -49,12 +56,22 @@ func (l *layout) checkLayout() error {
 	case l.DNSSpeed != nil && !(*l.DNSSpeed >= 1 && *l.DNSSpeed <= experiment.MaxDNSSpeed):
 		return fmt.Errorf("--dns-speed %g: must be 1 to %d", *l.DNSSpeed, experiment.MaxDNSSpeed)
 	}
+	if err := l.readDNSProfile(); err != nil {
+		return err
+	}
+	return l.parseBounds()
+}
+
+func (l *layout) readDNSProfile() (err error) {
+	settings := cli.Settings{DNSProfileFile: l.DNSProfileFile}
 	if l.DNSProfile != "" {
+		settings.DNSProfile = &l.DNSProfile
 		if _, err := propagation.ResolveProfile(l.DNSProfile, nil); err != nil {
 			return errors.New("--dns-profile: " + err.Error())
 		}
 	}
-	return l.parseBounds()
+	l.dns, err = settings.Record()
+	return err
 }
 
 func (l *layout) parseBounds() error {
@@ -76,7 +93,7 @@ func (l *layout) parseBounds() error {
 
 // overrides returns what the flags state about the cluster.
 func (l *layout) overrides() experiment.Cluster {
-	c := experiment.Cluster{DNSProfile: l.DNSProfile, MaxStaleness: l.bounds}
+	c := experiment.Cluster{DNSProfile: l.dns.GetDnsProfile(), CustomDNS: l.dns.GetCustomDnsProfile(), MaxStaleness: l.bounds}
 	if l.Nodes != experiment.DefaultNodes || slices.Contains(l.typed, "nodes") {
 		c.Nodes = l.Nodes
 	}
@@ -124,6 +141,9 @@ func (l *layout) layoutFlags() (f flags) {
 	}
 	if l.DNSProfile != "" {
 		f = append(f, "--dns-profile", l.DNSProfile)
+	}
+	if l.DNSProfileFile != "" {
+		f = append(f, dnsProfileFileFlag, l.DNSProfileFile)
 	}
 	if l.DNSSpeed != nil {
 		f = append(f, "--dns-speed", fmt.Sprint(*l.DNSSpeed))

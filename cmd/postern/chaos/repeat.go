@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -39,6 +40,10 @@ func (f flags) String() string {
 
 // keep saves the flags and the experiment in the results directory, so that the run can be repeated.
 func (f flags) keep(out string, experiment []byte) error {
+	if i := slices.Index(f, dnsProfileFileFlag); i >= 0 {
+		// The experiment contains the profile, whose file may be edited or deleted later.
+		f = slices.Concat(f[:i], f[i+2:])
+	}
 	text, err := json.Marshal(f)
 	if err != nil {
 		return err
