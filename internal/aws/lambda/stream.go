@@ -8,7 +8,7 @@ import (
 	"io"
 	"net/http"
 
-	"github.com/aws/aws-sdk-go-v2/aws/protocol/eventstream"
+	"github.com/aws/smithy-go/eventstream"
 )
 
 // The response of InvokeWithResponseStream consists of PayloadChunk events and a final InvokeComplete event.
