@@ -78,7 +78,7 @@ func whereToLook(message string) string {
 	case strings.Contains(message, "x509: certificate signed by unknown authority"):
 		return "set --api-ca or POSTERN_API_CA to the cluster's CA certificate, ca.pem in a node's data directory"
 	case strings.Contains(message, "error reading server preface"):
-		return "the server may expect TLS: try an https:// URL in --api"
+		return "the server may expect TLS: try an https:// URL in --api. If this is a local cluster, all of its nodes may be down"
 	}
 	return "is a cluster running? `postern dev` starts one; --api, POSTERN_API or AWS_ENDPOINT_URL sets its URL"
 }
