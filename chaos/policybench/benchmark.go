@@ -24,11 +24,12 @@ const (
 
 // Config describes what to measure, and the limits.
 type Config struct {
-	// Policies contains one policy, or an old and a new policy. If it is empty, the built-in workloads are measured.
+	// Policies contains one policy, or an old policy and the policies to compare with it. If it is empty,
+	// the built-in workloads are measured.
 	Policies []*Policy
 	// Workloads selects built-in workloads by name. If it is empty, all are selected.
 	Workloads []string
-	// SameFile is true if the old and the new policy were read from the same file.
+	// SameFile is true if the old policy and a new policy were read from the same file.
 	SameFile bool
 	// Endpoint, which may be nil, and Identities are evaluated together with each of the Policies.
 	Endpoint   *Policy

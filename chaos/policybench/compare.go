@@ -19,7 +19,9 @@ const muchBusier = 10
 
 // Comparison compares the CPU time of a decision with older runs, with limits, or with both.
 type Comparison struct {
-	Workload   string `json:"workload,omitempty"`
+	Workload string `json:"workload,omitempty"`
+	// Policy names the new policy if there are several.
+	Policy     string `json:"policy,omitempty"`
 	Processors int    `json:"processors"`
 	// Old and Change are nil if there are no older runs.
 	Old    *Interval `json:"old_cpu_ns,omitempty"`
@@ -38,7 +40,7 @@ type Report struct {
 	Evidence    evidence.Result `json:"evidence"`
 }
 
-// compare compares the new policy with the old policy, or else each subject with the baseline, which may be
+// compare compares each new policy with the old policy, or else each subject with the baseline, which may be
 // nil. It adds its requirements to those in result.
 func (c *Config) compare(subjects []*subject, baseline *savedRuns, result evidence.Result) Report {
 	all := Report{Evidence: result}
@@ -51,7 +53,7 @@ func (c *Config) compare(subjects []*subject, baseline *savedRuns, result eviden
 		}
 	}
 	var oldPolicy *subject
-	if len(c.Policies) == 2 {
+	if len(c.Policies) > 1 {
 		oldPolicy, subjects = subjects[0], subjects[1:]
 		const unchanged = "No change of the policy was measured, because the same file is given twice."
 		switch {
@@ -73,6 +75,9 @@ func (c *Config) compare(subjects []*subject, baseline *savedRuns, result eviden
 				continue
 			}
 			one := Comparison{Workload: s.facts.Workload, Processors: now.processors, New: medianOf(now.each(cpuOf))}
+			if len(subjects) > 1 {
+				one.Policy = s.facts.Policy
+			}
 			if old != nil && !old.unmeasured() && (baseline == nil || baseline.setup[methodKey] == currentMethod) {
 				one.Old = new(medianOf(old.each(cpuOf)))
 				one.Change = new(changeOf(old.each(cpuOf), now.each(cpuOf)))
@@ -110,8 +115,8 @@ func (c *Config) checkLimits(one *Comparison, old, now *series) []*evidence.Requ
 			found := fmt.Sprintf("%s: the time changed by %+.1f%% to %+.1f%%", one.Name(), one.Change.Low, one.Change.High)
 			checkInterval(r, *one.Change, float64(*c.MaxSlowdown), found, fmt.Sprintf("--max-slowdown %g%%", *c.MaxSlowdown))
 		}
-		// Two policies take turns, so other processes affect both alike.
-		if busy := median(old.each(elsewhereOf)); len(c.Policies) != 2 && busy > median(now.each(elsewhereOf))+muchBusier {
+		// Policies take turns, so other processes affect them alike.
+		if busy := median(old.each(elsewhereOf)); len(c.Policies) < 2 && busy > median(now.each(elsewhereOf))+muchBusier {
 			r.Miss("Other processes used %g%% of the CPU during the baseline, which can hide a slowdown; save it again.", busy)
 		}
 	}
@@ -139,11 +144,12 @@ func checkInterval(r *evidence.Requirement, i Interval, limit float64, found, fl
 	}
 }
 
-// Name returns the workload and the number of CPU cores. It omits a workload's single core.
+// Name returns the workload or the policy, and the number of CPU cores. It omits a single core after a name.
 func (c *Comparison) Name() string {
+	name := cmp.Or(c.Workload, c.Policy)
 	cores := wording.Counted(c.Processors, "processor")
-	if c.Workload != "" && c.Processors > 1 {
-		return c.Workload + " on " + cores
+	if name != "" && c.Processors > 1 {
+		return name + " on " + cores
 	}
-	return cmp.Or(c.Workload, cores)
+	return cmp.Or(name, cores)
 }

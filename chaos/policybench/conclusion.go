@@ -17,13 +17,23 @@ func (r Report) Conclusion(summaries []*Summary) string {
 	case r.Verdict != "" || r.Evidence.Status() != evidence.Observed:
 		return r.Evidence.Summary()
 	case summaries[0].Policy != "":
-		return describeChange(r.Comparisons[0], summaries[1].Policy, summaries[0].Policy)
+		return describePolicies(r.Comparisons, summaries[0], summaries[1:])
 	case len(r.Comparisons) > 0:
 		return describeBaseline(r.Comparisons)
 	case len(summaries) > 1:
 		return describeRange(summaries)
 	}
 	return describeScaling(summaries[0])
+}
+
+// describePolicies compares each new policy with the old policy, for the first number of cores.
+func describePolicies(comparisons []Comparison, old *Summary, others []*Summary) string {
+	perPolicy := len(comparisons) / len(others)
+	var sentences []string
+	for i, other := range others {
+		sentences = append(sentences, describeChange(comparisons[i*perPolicy], other.Policy, old.Policy))
+	}
+	return strings.Join(sentences, " ")
 }
 
 func describeChange(c Comparison, subject, reference string) string {

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/dataplane/policy"
+	"github.com/posternhq/postern/dataplane/policy/jsonlines"
 	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/evidence"
 )
@@ -16,6 +17,7 @@ func (c *Config) describeCoverage(result *evidence.Result, subjects []*subject) 
 		result.AddLimit("Requests other than those in %s can take longer.", c.RequestsFile)
 	case len(c.Policies) > 0:
 		result.AddLimit("The requests were generated, and real requests can take longer. Pass real requests with --requests.")
+		excludeForeignRequests(result, subjects)
 	}
 	if !c.hasLimit() {
 		result.AddLimit("No limit was checked. Set a limit with --max-time or --max-slowdown.")
@@ -24,6 +26,17 @@ func (c *Config) describeCoverage(result *evidence.Result, subjects []*subject) 
 		result.Exclude("An edge can be slower, because it binds only the action, the stage, the region, the endpoint and its VPC.")
 	}
 	result.AddLimit("The times exclude building requests, verifying signatures and compiling policies.")
+}
+
+// excludeForeignRequests names the policies whose time is mostly that of requests which were generated for other policies.
+func excludeForeignRequests(result *evidence.Result, subjects []*subject) {
+	for _, s := range subjects {
+		unmatched := s.facts.Decisions[jsonlines.Word(policy.Silent)]
+		if len(subjects) > 1 && unmatched > s.facts.Requests/2 {
+			result.Exclude("%s can take longer for its own requests, because %d of the %d shared requests match none of its statements.",
+				s.main.name, unmatched, s.facts.Requests)
+		}
+	}
 }
 
 // excludeUnreached names the statements whose cost the requests do not measure, such as those for another stage.

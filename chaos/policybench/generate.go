@@ -110,8 +110,8 @@ func addGiven(q, given *policy.Query) {
 	q.Context = context
 }
 
-// generateRequests returns requests that reach the statements of the policies. Two policies that are compared are
-// both measured with all of these requests.
+// generateRequests returns requests that reach the statements of the policies. Policies that are compared are
+// each measured with all of these requests.
 func (c *Config) generateRequests() (all []*policy.Query, err error) {
 	options := c.Binding.searchOptions()
 	for _, f := range c.Policies {

@@ -75,13 +75,24 @@ func (c *Config) newSubjects() (subjects []*subject, err error) {
 	}
 	for i, f := range c.Policies {
 		s := &subject{main: f, endpoint: c.Endpoint, identities: c.Identities, known: c.Binding.known, queries: queries}
-		if len(c.Policies) == 2 {
-			s.name = []string{"policy=old", "policy=new"}[i]
+		if len(c.Policies) > 1 {
+			s.name = savedName(i)
 			s.facts.Policy = f.name
 		}
 		subjects = append(subjects, s)
 	}
 	return subjects, nil
+}
+
+// savedName returns the name in saved runs for the policy at a position of a comparison.
+func savedName(position int) string {
+	switch position {
+	case 0:
+		return "policy=old"
+	case 1:
+		return "policy=new"
+	}
+	return fmt.Sprint("policy=new", position)
 }
 
 // compile parses and compiles the policy. It returns nil for a nil Policy, which means no policy.

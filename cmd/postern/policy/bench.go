@@ -19,7 +19,7 @@ import (
 type benchCmd struct {
 	cli.Gate
 	File           string         `arg:"" optional:"" help:"File with the policy, or the name of a built-in workload; - is standard input."`
-	New            string         `arg:"" optional:"" help:"File with a second policy, to compare with the first."`
+	New            []string       `arg:"" optional:"" sep:"none" help:"Files with more policies, each of which is compared with the first."`
 	Workload       []string       `help:"Built-in workloads to measure, such as W2 or W1,W4. W3 selects all three of its sizes." placeholder:"NAME"`
 	Policy         []string       `sep:"none" help:"The same as the argument. Give it twice to compare an old policy with a new one." placeholder:"FILE"`
 	EndpointPolicy string         `once:"" help:"Also evaluate this VPC endpoint policy for each request." placeholder:"FILE"`
@@ -40,7 +40,7 @@ type benchCmd struct {
 
 // Help is shown by `postern policy bench --help`.
 func (benchCmd) Help() string {
-	return `With one policy, the command measures how its throughput scales over CPU cores. With two, it compares them on the same
+	return `With one policy, the command measures how its throughput scales over CPU cores. With more, it compares them on the same
 requests. It generates requests that reach each statement, or reads them from --requests. Without a policy, it measures
 the built-in workloads W1 to W6, which have up to 10,000 statements.
 
@@ -124,9 +124,9 @@ func (c *benchCmd) check() error {
 	if err := c.resolveArguments(); err != nil {
 		return err
 	}
-	two := len(c.Policy) == 2
+	several := len(c.Policy) > 1
 	limited := c.MaxSlowdown != nil || c.MaxTime != nil
-	compared := two || limited || c.Baseline != "" || c.Save != ""
+	compared := several || limited || c.Baseline != "" || c.Save != ""
 	if c.Count == nil {
 		c.Count = new(policybench.DefaultRuns)
 	}
@@ -135,13 +135,11 @@ func (c *benchCmd) check() error {
 		return cli.Usagef("--for %v: must be more than 0", c.Duration)
 	case *c.Count < 1 || *c.Count > policybench.MaxRuns:
 		return cli.Usagef("--count %d: must be 1 to %d", *c.Count, policybench.MaxRuns)
-	case *c.Count < policybench.MinRuns && (two || limited || c.Baseline != ""):
+	case *c.Count < policybench.MinRuns && (several || limited || c.Baseline != ""):
 		return cli.Usagef("--count %d: a comparison or a limit needs at least %d runs", *c.Count, policybench.MinRuns)
-	case len(c.Policy) > 2:
-		return cli.Usagef("--policy is given %d times, but the command compares only two policies", len(c.Policy))
-	case two && c.Baseline != "":
-		return cli.Usagef("--baseline can't be used together with two policies")
-	case c.MaxSlowdown != nil && !two && c.Baseline == "":
+	case several && c.Baseline != "":
+		return cli.Usagef("--baseline can't be used together with several policies")
+	case c.MaxSlowdown != nil && !several && c.Baseline == "":
 		return cli.Usagef("--max-slowdown needs something to compare with: give two policies, or --baseline")
 	case c.MaxTime != nil && *c.MaxTime <= 0:
 		return cli.Usagef("--max-time %v: must be more than 0", *c.MaxTime)
@@ -172,9 +170,13 @@ func (c *benchCmd) resolveArguments() (err error) {
 		return cli.Usagef("the policy is given twice: %s, and --policy %s; to compare two policies, give both as arguments",
 			c.File, c.Policy[0])
 	}
-	for _, argument := range []string{c.File, c.New} {
+	arguments := c.New
+	if c.File != "" {
+		arguments = slices.Insert(arguments, 0, c.File)
+	}
+	for _, argument := range arguments {
 		if argument == "" {
-			continue
+			return cli.Usagef("the name of a policy is empty; if it comes from a variable, check that the variable is set")
 		}
 		_, fileErr := os.Stat(argument)
 		_, workloadErr := policybench.SelectWorkloads(argument)
@@ -194,6 +196,11 @@ func (c *benchCmd) resolveArguments() (err error) {
 
 // combines reports whether other policies are evaluated together with the resource policy.
 func (c *benchCmd) combines() bool { return c.EndpointPolicy != "" || len(c.IdentityPolicy) > 0 }
+
+// repeatsOldPolicy reports whether the first policy's file is given again.
+func (c *benchCmd) repeatsOldPolicy() bool {
+	return len(c.Policy) > 1 && slices.ContainsFunc(c.Policy[1:], func(name string) bool { return sameFile(c.Policy[0], name) })
+}
 
 func sameFile(a, b string) bool {
 	first, err := os.Stat(a)

@@ -10,7 +10,7 @@ import (
 // loadConfig reads the policies and requests that the flags name.
 func (c *benchCmd) loadConfig(g *cli.Globals) (config policybench.Config, err error) {
 	config = policybench.Config{
-		SameFile:     len(c.Policy) == 2 && sameFile(c.Policy[0], c.Policy[1]),
+		SameFile:     c.repeatsOldPolicy(),
 		Workloads:    c.Workload,
 		RequestsFile: c.Requests,
 		Processors:   c.Processors,
