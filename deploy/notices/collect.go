@@ -36,7 +36,7 @@ func collectNotices(packages []goPackage) (notices, error) {
 		var err error
 		switch {
 		case p.Standard:
-			err = all.addDependency("Go", p.Root, p.Dir)
+			err = all.addDependency("Go", p.goRoot(), p.Dir)
 		case p.Module.Main:
 			err = all.addEmbedded(p)
 		default:

@@ -15,6 +15,7 @@ var ownFiles = []string{
 	"chaos/report/*.html",
 	"cmd/postern/demo/handlers/*",
 	"controlplane/console/assets/*.css",
+	"controlplane/console/assets/cluster.js",
 	"controlplane/console/assets/console.js",
 	"controlplane/console/assets/icon.svg",
 	"controlplane/console/pages/*.html",

@@ -6,17 +6,23 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"strings"
 )
 
 // goPackage is a package as `go list` describes it.
 type goPackage struct {
 	ImportPath string
 	Dir        string
-	// Root is GOROOT for a standard package.
-	Root       string
 	Standard   bool
 	EmbedFiles []string
 	Module     *goModule
+}
+
+// goRoot returns GOROOT, given a standard package. The go command's field Root is wrong for a vendored package that the
+// binary also imports from its module.
+func (p goPackage) goRoot() string {
+	return filepath.Clean(strings.TrimSuffix(p.Dir, filepath.Join("src", p.ImportPath)))
 }
 
 type goModule struct {
@@ -28,7 +34,7 @@ type goModule struct {
 
 // linkedPackages returns all packages of the postern binary, given the repository's root.
 func linkedPackages(root string) ([]goPackage, error) {
-	list := exec.Command("go", "list", "-deps", "-json=ImportPath,Dir,Root,Standard,EmbedFiles,Module", "./cmd/postern")
+	list := exec.Command("go", "list", "-deps", "-json=ImportPath,Dir,Standard,EmbedFiles,Module", "./cmd/postern")
 	list.Dir = root
 	list.Env = append(os.Environ(), "CGO_ENABLED=0")
 	list.Stderr = os.Stderr
