@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -42,10 +43,14 @@ type introduction interface {
 	GetNode() *clusterv1.NodeDescription
 }
 
-// recordIntroduction records the instance, the address and the release of an admitted member. It ignores any other node.
+// recordIntroduction records the instance, the address and the release of an admitted member.
 func (n *Node) recordIntroduction(peer introduction) error {
 	id := peer.GetId()
 	if !n.mayBeMember(id) {
+		// A joining node does not know the members yet. A member that has moved will not introduce itself again.
+		if !n.members().contains(n.RaftID()) && peer.GetNode().GetMemberAddress() != "" {
+			n.addresses.set(id, announcement{address: peer.GetAddress(), replaces: peer.GetNode().GetMemberAddress()})
+		}
 		return nil
 	}
 	known, err := n.identity.recordPeerInstance(id, peer.GetInstance())
@@ -126,14 +131,17 @@ func (n *Node) runIdentityExchangeLoop(ctx context.Context, r *raft.Raft) {
 	}
 }
 
-// exchangeIdentityAtKnownAddresses introduces this node to a peer, trying both its address in the membership and its
-// address in the Bootstrap list. It reports whether the peer refused.
+// exchangeIdentityAtKnownAddresses introduces this node to a peer, trying its addresses in the membership and in the
+// Bootstrap list, and then the address that it has announced. It reports whether the peer refused.
 func (n *Node) exchangeIdentityAtKnownAddresses(ctx context.Context, s raft.Server) (refused bool) {
 	try := []string{string(s.Address)}
 	for _, f := range n.cfg.Bootstrap {
 		if f.ID == NameOf(s.ID) && f.Address != try[0] {
 			try = append(try, f.Address)
 		}
+	}
+	if announced := n.addressOf(s); !slices.Contains(try, announced) {
+		try = append(try, announced)
 	}
 	for _, address := range try {
 		switch err := n.exchangeIdentityWith(ctx, string(s.ID), address); {
@@ -160,7 +168,10 @@ func (n *Node) onConfigurationCommitted(index uint64, c raft.Configuration) {
 		// A membership from before the start may be older than the records.
 		return
 	}
-	n.addresses.prune(members)
+	// A joining node also applies the memberships from before its addition, which are older than the announcements.
+	if members.contains(n.RaftID()) {
+		n.addresses.prune(members)
+	}
 	if err := n.identity.retainPeers(members.contains); err != nil {
 		n.cfg.Logger.Warn("can't write the node's identity", "error", err)
 	}

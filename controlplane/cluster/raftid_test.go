@@ -143,6 +143,22 @@ func TestReplacedNodeMovesWithItsCluster(t *testing.T) {
 	l.ready()
 }
 
+// The membership still has the old address of a node that has moved, so a new node must learn the current one.
+func TestJoinMovedNode(t *testing.T) {
+	l := newLab(t, nil)
+	l.start("n1")
+	l.ready()
+	l.stop("n1")
+	l.move("n1")
+	l.add("n1")
+	joining := l.addStarted("n2")
+	poll.Until(t, "n2 joins", func() bool { return joining.RequestJoin(ctx(t), l.raft["n1"]) == nil })
+	l.ready()
+	poll.Until(t, "n2 knows where n1 is", func() bool { return slices.Contains(joining.MemberAddresses(), l.raft["n1"]) })
+	l.transfer("n2")
+	l.write("a", "1")
+}
+
 // A node that has joined loses its directory too. Until it is removed, no way of starting it makes it a member.
 func TestNameOfJoinedMemberIsTaken(t *testing.T) {
 	l := newLab(t, nil)

@@ -1791,8 +1791,7 @@ type NodeDescription struct {
 	Cluster  *ClusterIdentity       `protobuf:"bytes,3,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	// The node has no data, and may join any cluster.
 	Empty bool `protobuf:"varint,4,opt,name=empty,proto3" json:"empty,omitempty"`
-	// The node's address in the newest membership that the node knows; empty if it is not a member. Only
-	// release 1.1.0 reads it.
+	// The node's address in the newest membership that the node knows; empty if it is not a member.
 	MemberAddress string `protobuf:"bytes,5,opt,name=member_address,json=memberAddress,proto3" json:"member_address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
