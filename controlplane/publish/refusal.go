@@ -31,12 +31,15 @@ func (r *refusedError) Error() string {
 
 // NewRemovedError returns an error for Config.Authorize that makes the client stop serving its data.
 func NewRemovedError(reason string) error {
-	return &refusedError{reason: reason, fix: rejoinFix, removed: true}
+	return &refusedError{reason: reason, fix: "give the process a new certificate, " + rejoinSteps, removed: true}
 }
 
 var errRemoved = &refusedError{reason: "removed by an operator", removed: true}
 
-const rejoinFix = "to let the process join, delete its directory (edges/ID or dns) and restart it"
+const (
+	rejoinSteps = "delete its directory (edges/ID or dns) and restart it"
+	rejoinFix   = "to let the process join, " + rejoinSteps
+)
 
 // reportRefusal tells the client and the operator if the error that ends a stream is a refusal. It returns the error
 // for gRPC.

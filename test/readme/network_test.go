@@ -3,6 +3,7 @@ package readme
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -43,8 +44,15 @@ func TestNetworkPage(t *testing.T) {
 	n.prepareClient("keys/client/ca.pem")
 	n.follow(maintenanceTask(t, "Shut out a stolen edge"))
 	status := n.machines["m1"].run("postern status -o json")
+	// The revoked processes may appear under "refused".
+	type process struct{ ID string }
+	var members struct{ Nodes, Places []process }
+	if err := json.Unmarshal([]byte(status), &members); err != nil {
+		t.Fatal(err)
+	}
+	listed := slices.Concat(members.Nodes, members.Places)
 	for id, want := range map[string]bool{"n3": true, "edge1": true, "edge2": true, "edge3": false, "dns3-ns1": false} {
-		if got := strings.Contains(status, `"id":"`+id+`"`); got != want {
+		if got := slices.Contains(listed, process{id}); got != want {
 			t.Errorf("after the revocation, the status lists %s: %v, want %v:\n%s", id, got, want, status)
 		}
 	}
