@@ -264,7 +264,7 @@ func TestCommandShapes(t *testing.T) {
 		exit int
 		want string
 	}{
-		{[]string{"status"}, 0, `{"cluster_id":"string","index":"float64","leader":"string","nodes":[` + node + `],"places":[` + place + `],"dns":{"profile":"string","speed":"float64","now":"string","frozen":"bool","faults":[]},"vpc_addresses":"string"}`},
+		{[]string{"status"}, 0, `{"cluster_id":"string","index":"float64","leader":"string","term":"float64","nodes":[` + node + `],"places":[` + place + `],"dns":{"profile":"string","speed":"float64","now":"string","frozen":"bool","faults":[]},"vpc_addresses":"string"}`},
 		{[]string{"wait", "--latest", "--timeout", "50s"}, 0, `{"index":"float64","reached":"bool","waited_ms":"float64","blocking":[]}`},
 		{[]string{"wait", "--index", fmt.Sprint(w.Version), "--for", "edges"}, 0, `{"index":"float64","reached":"bool","waited_ms":"float64","blocking":[]}`},
 		{[]string{"wait", "--index", "1000000", "--timeout", "100ms"}, 1, `{"index":"float64","reached":"bool","waited_ms":"float64","blocking":[` + blocker + `]}`},
