@@ -21,6 +21,8 @@ var failedSeeds = []struct {
 	{949505802, 0xe0b7cfb9, 25},
 	// A stopping node gave up storing a term, but stored its vote in that term, and so forgot its earlier vote.
 	{50988392, 0x41b2cf7f, 10},
+	// The search raised a false alarm, because an empty machine of the old cluster led the restored one.
+	{241640248, 0x71299fe6, 2},
 }
 
 // TestFailedSeeds replays the schedules that once failed. With -short it replays each once.

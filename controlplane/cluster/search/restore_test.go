@@ -27,7 +27,10 @@ func (a *action) restore() {
 			_ = os.Remove(filepath.Join(m.dir, "cluster.json"))
 			must(recordSync(m.dir))
 		}
-		if a.choices.IntN(4) > 0 {
+		// An initial voter without data is no old node. It would take the place of a voter that was not restored, and
+		// could lead although the clients do not know it.
+		isUnusedVoter := len(m.bootstrap) > 0 && m.replica.numbers[currentTermKey] == 0
+		if a.choices.IntN(4) > 0 && !isUnusedVoter {
 			m.restartAt = time.Now().Add(a.upToLength())
 		}
 	}
