@@ -77,8 +77,9 @@ func (a *admission) admits(peer *clusterv1.NodeDescription) bool {
 	case peer.GetEmpty(), own.isZero() && !a.hasLog():
 		return true
 	case recorded == peer.GetInstance():
-		// This node has admitted the peer's directory before.
-		return true
+		// This node has admitted the peer's directory before. If either was empty then, it may have founded a cluster since.
+		origin := peer.GetCluster().GetOrigin()
+		return own.Origin == origin || own.Origin == "" || origin == ""
 	case recorded != "", own.Origin != peer.GetCluster().GetOrigin():
 		return false
 	}

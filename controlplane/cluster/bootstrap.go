@@ -49,7 +49,9 @@ func (n *Node) bootstrap(ctx context.Context, log LogStore, snapshots raft.Snaps
 	if err := n.assignRaftID(log, founds); err != nil {
 		return err
 	}
-	if !founds {
+	// An empty initial voter of a restored cluster waits for the restored state. With a first entry of its own, it could
+	// win an election with the votes of other empty nodes.
+	if !founds || n.metRestoredPeer.Load() {
 		return nil
 	}
 	return n.found(log)
@@ -140,6 +142,9 @@ func (n *Node) checkPeerForLostData(ctx context.Context, peer Server) error {
 	case len(members) > 0 && !slices.Contains(members, n.cfg.ID):
 		return fmt.Errorf("node %s has no data, and is %w that node %s is in: start it with --join %s",
 			n.cfg.ID, ErrNoMember, peer.ID, peer.Address)
+	}
+	if response.GetNode().GetCluster().GetRestoredUnixNano() != 0 {
+		n.metRestoredPeer.Store(true)
 	}
 	return n.recordIntroduction(response)
 }

@@ -67,6 +67,8 @@ type Node struct {
 	disputed chan struct{}
 	// discoveryErr holds the reason why discoverCluster is waiting.
 	discoveryErr atomic.Pointer[error]
+	// metRestoredPeer is true if this node had no data, and found that another initial voter was restored from a backup.
+	metRestoredPeer atomic.Bool
 	// stopExpected is true once ExpectStop has announced a shutdown. Raft's errors are then logged at debug
 	// level.
 	stopExpected atomic.Bool

@@ -89,3 +89,27 @@ func TestOldNodeIsRefused(t *testing.T) {
 		}
 	}
 }
+
+// Only one of three initial voters is restored. The two empty ones must not elect each other.
+func TestEmptyVotersFollowRestoredNode(t *testing.T) {
+	l := newLab(t, nil)
+	l.start("n1", "n2", "n3")
+	l.write("saved", "1")
+	backup, err := l.nodes[l.leader()].ReadView(ctx(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name := range l.running() {
+		l.wipe(name)
+	}
+	l.restore(backup, "n1")
+	l.addStarted("n1")
+	l.founders("n2", "n3")
+	l.write("after the restore", "1")
+	for name, n := range l.nodes {
+		v, err := n.ReadView(ctx(t))
+		if err != nil || value(v, "saved") == "" || value(v, "after the restore") == "" {
+			t.Errorf("%s lacks the backup or the later write; error = %v", name, err)
+		}
+	}
+}
