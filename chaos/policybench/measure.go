@@ -88,6 +88,19 @@ type worker struct {
 	decisions int
 }
 
+// prepare builds the worker's own requests.
+func (w *worker) prepare(queries []*policy.Query, seed uint64) (err error) {
+	if w.schedule, err = newSchedule(queries, seed); err != nil {
+		return err
+	}
+	w.fastest = slices.Repeat([]time.Duration{math.MaxInt64}, len(w.schedule))
+	// Let the reused buffers grow before allocations are counted.
+	for at := range w.schedule {
+		w.hot.fill(&w.schedule[at])
+	}
+	return nil
+}
+
 // run measures with a number of processors. Each has its own goroutine and
 // requests. progress, if not nil, is called from time to time with the elapsed
 // time.
@@ -96,17 +109,15 @@ func (b *runner) run(
 ) (Run, histogram, error) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(processors))
 	workers := make([]worker, processors)
+	// Preparing takes longer than a short run, so it uses the same cores.
+	errs := make([]error, processors)
+	var preparing sync.WaitGroup
 	for i := range workers {
-		schedule, err := newSchedule(b.queries, uint64(i))
-		if err != nil {
-			return Run{}, histogram{}, err
-		}
-		workers[i].schedule = schedule
-		workers[i].fastest = slices.Repeat([]time.Duration{math.MaxInt64}, len(schedule))
-		// Let the reused buffers grow before allocations are counted.
-		for at := range schedule {
-			workers[i].hot.fill(&schedule[at])
-		}
+		preparing.Go(func() { errs[i] = workers[i].prepare(b.queries, uint64(i)) })
+	}
+	preparing.Wait()
+	if err := cmp.Or(errs...); err != nil {
+		return Run{}, histogram{}, err
 	}
 
 	var stop atomic.Bool
