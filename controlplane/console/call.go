@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/controlplane/apierr"
-	"github.com/posternhq/postern/controlplane/model/access"
+	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/internal/aws/partition"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )

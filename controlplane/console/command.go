@@ -8,8 +8,8 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/controlplane/envelope"
-	"github.com/posternhq/postern/controlplane/model/access"
 )
 
 // commands returns the commands of the AWS CLI that make the same calls as a form.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/posternhq/postern/controlplane/model/access"
+	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/internal/aws/routingrule"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"

@@ -1,7 +1,7 @@
 package console
 
 import (
-	"github.com/posternhq/postern/controlplane/model/access"
+	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/internal/aws/routingrule"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	apigatewayv2v1 "github.com/posternhq/postern/proto/postern/apigatewayv2/v1"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/posternhq/postern/controlplane/model/access"
+	"github.com/posternhq/postern/controlplane/diagnose/access"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )

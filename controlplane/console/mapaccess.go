@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/posternhq/postern/controlplane/model/access"
+	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/internal/display/progress"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/posternhq/postern/controlplane/model/access"
+	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/internal/vpc/hopkind"

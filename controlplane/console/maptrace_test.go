@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/posternhq/postern/controlplane/model/access"
+	"github.com/posternhq/postern/controlplane/diagnose/access"
 )
 
 func TestMapListsOtherPaths(t *testing.T) {

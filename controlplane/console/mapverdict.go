@@ -1,6 +1,6 @@
 package console
 
-import "github.com/posternhq/postern/controlplane/model/access"
+import "github.com/posternhq/postern/controlplane/diagnose/access"
 
 // mapVerdict presents a verdict.
 type mapVerdict struct {

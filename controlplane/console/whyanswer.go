@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/apierr"
-	"github.com/posternhq/postern/controlplane/model/access"
+	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/internal/aws/partition"
 	"github.com/posternhq/postern/internal/display/dnswords"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"

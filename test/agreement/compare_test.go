@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/posternhq/postern/controlplane/model/access"
+	"github.com/posternhq/postern/controlplane/diagnose/access"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/posternhq/postern/controlplane/model/access"
+	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/dnschange"
 	"github.com/posternhq/postern/controlplane/service/iam"
