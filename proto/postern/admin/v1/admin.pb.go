@@ -12,6 +12,7 @@ import (
 	_ "github.com/posternhq/postern/proto/postern/aws/v1"
 	v13 "github.com/posternhq/postern/proto/postern/dns/v1"
 	v12 "github.com/posternhq/postern/proto/postern/edge/v1"
+	v14 "github.com/posternhq/postern/proto/postern/hop/v1"
 	v11 "github.com/posternhq/postern/proto/postern/state/v1"
 	v1 "github.com/posternhq/postern/proto/postern/sync/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
@@ -6167,7 +6168,9 @@ type ExplainConnectionResponse struct {
 	UnaskedEdges map[string]string `protobuf:"bytes,5,rep,name=unasked_edges,json=unaskedEdges,proto3" json:"unasked_edges,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Survey       *Survey           `protobuf:"bytes,6,opt,name=survey,proto3" json:"survey,omitempty"`
 	// The reasons why AWS could treat the request differently, on any of its paths.
-	Doubts        []*Doubt `protobuf:"bytes,7,rep,name=doubts,proto3" json:"doubts,omitempty"`
+	Doubts []*Doubt `protobuf:"bytes,7,rep,name=doubts,proto3" json:"doubts,omitempty"`
+	// Whether the hops state their reasons and faults as values. Nodes of earlier releases send only details.
+	StatesReasons bool `protobuf:"varint,8,opt,name=states_reasons,json=statesReasons,proto3" json:"states_reasons,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6249,6 +6252,13 @@ func (x *ExplainConnectionResponse) GetDoubts() []*Doubt {
 		return x.Doubts
 	}
 	return nil
+}
+
+func (x *ExplainConnectionResponse) GetStatesReasons() bool {
+	if x != nil {
+		return x.StatesReasons
+	}
+	return false
 }
 
 // Doubt is something on a request's path that Postern does not simulate, such as a setting without effect.
@@ -6761,12 +6771,23 @@ type Hop struct {
 	Subject string                 `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"` // ids of the route table, peering connection or security groups
 	Passes  bool                   `protobuf:"varint,3,opt,name=passes,proto3" json:"passes,omitempty"`
 	// The hop stops the connection on AWS, but not here.
-	Ignored bool   `protobuf:"varint,4,opt,name=ignored,proto3" json:"ignored,omitempty"`
-	Detail  string `protobuf:"bytes,5,opt,name=detail,proto3" json:"detail,omitempty"`
+	Ignored bool `protobuf:"varint,4,opt,name=ignored,proto3" json:"ignored,omitempty"`
+	// A description for people. Its wording can change, so programs decide by the other fields.
+	Detail string `protobuf:"bytes,5,opt,name=detail,proto3" json:"detail,omitempty"`
 	// The hop could not be decided, for example because it depends on an authorizer's function.
 	Unchecked bool `protobuf:"varint,100,opt,name=unchecked,proto3" json:"unchecked,omitempty"`
 	// The hop stops only some connections, such as those from certain source ports. The path follows the others.
-	Partial       bool `protobuf:"varint,101,opt,name=partial,proto3" json:"partial,omitempty"`
+	Partial bool       `protobuf:"varint,101,opt,name=partial,proto3" json:"partial,omitempty"`
+	Reason  v14.Reason `protobuf:"varint,102,opt,name=reason,proto3,enum=postern.hop.v1.Reason" json:"reason,omitempty"`
+	// The injected faults to which the hop's result is due, such as "zone us-east-1a down".
+	Faults []string `protobuf:"bytes,103,rep,name=faults,proto3" json:"faults,omitempty"`
+	// For a listener: the port at which the connection arrives, even if the load balancer does not listen there.
+	Port int32 `protobuf:"varint,104,opt,name=port,proto3" json:"port,omitempty"`
+	// The resource to which the hop leads: the ID of a route's target, of a peer transit gateway, or of the endpoint that has
+	// the address of a name or a target; or the name of a VPC link's load balancer.
+	LeadsTo string `protobuf:"bytes,105,opt,name=leads_to,json=leadsTo,proto3" json:"leads_to,omitempty"`
+	// The CIDR block of the route or the security group rule that matches the connection.
+	Cidr          string `protobuf:"bytes,106,opt,name=cidr,proto3" json:"cidr,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6848,6 +6869,41 @@ func (x *Hop) GetPartial() bool {
 		return x.Partial
 	}
 	return false
+}
+
+func (x *Hop) GetReason() v14.Reason {
+	if x != nil {
+		return x.Reason
+	}
+	return v14.Reason(0)
+}
+
+func (x *Hop) GetFaults() []string {
+	if x != nil {
+		return x.Faults
+	}
+	return nil
+}
+
+func (x *Hop) GetPort() int32 {
+	if x != nil {
+		return x.Port
+	}
+	return 0
+}
+
+func (x *Hop) GetLeadsTo() string {
+	if x != nil {
+		return x.LeadsTo
+	}
+	return ""
+}
+
+func (x *Hop) GetCidr() string {
+	if x != nil {
+		return x.Cidr
+	}
+	return ""
 }
 
 type ListLabelsRequest struct {
@@ -8625,7 +8681,7 @@ var File_postern_admin_v1_admin_proto protoreflect.FileDescriptor
 
 const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x1cpostern/admin/v1/admin.proto\x12\x10postern.admin.v1\x1a\x1cpostern/admin/v1/check.proto\x1a\x1bpostern/admin/v1/flow.proto\x1a\x1cpostern/aws/v1/options.proto\x1a\x1cpostern/dns/v1/explain.proto\x1a\x1cpostern/edge/v1/canary.proto\x1a\x1epostern/edge/v1/decision.proto\x1a\x19postern/edge/v1/log.proto\x1a\x1dpostern/edge/v1/traffic.proto\x1a\x1fpostern/state/v1/balancer.proto\x1a\x1cpostern/state/v1/state.proto\x1a\x1apostern/sync/v1/sync.proto\"S\n" +
+	"\x1cpostern/admin/v1/admin.proto\x12\x10postern.admin.v1\x1a\x1cpostern/admin/v1/check.proto\x1a\x1bpostern/admin/v1/flow.proto\x1a\x1cpostern/aws/v1/options.proto\x1a\x1cpostern/dns/v1/explain.proto\x1a\x1cpostern/edge/v1/canary.proto\x1a\x1epostern/edge/v1/decision.proto\x1a\x19postern/edge/v1/log.proto\x1a\x1dpostern/edge/v1/traffic.proto\x1a\x1bpostern/hop/v1/reason.proto\x1a\x1fpostern/state/v1/balancer.proto\x1a\x1cpostern/state/v1/state.proto\x1a\x1apostern/sync/v1/sync.proto\"S\n" +
 	"\rStatusRequest\x12!\n" +
 	"\fvisible_only\x18\x01 \x01(\bR\vvisibleOnly\x12\x1f\n" +
 	"\vplaces_only\x18\x02 \x01(\bR\n" +
@@ -9151,7 +9207,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x0esource_address\x18\xdc\x01 \x01(\tR\rsourceAddress\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xcf\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf6\x03\n" +
 	"\x19ExplainConnectionResponse\x126\n" +
 	"\x05paths\x18\x01 \x03(\v2 .postern.admin.v1.ConnectionPathR\x05paths\x12#\n" +
 	"\rcaptured_apis\x18\x02 \x03(\tR\fcapturedApis\x123\n" +
@@ -9159,7 +9215,8 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\asummary\x18\x04 \x01(\tR\asummary\x12b\n" +
 	"\runasked_edges\x18\x05 \x03(\v2=.postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntryR\funaskedEdges\x120\n" +
 	"\x06survey\x18\x06 \x01(\v2\x18.postern.admin.v1.SurveyR\x06survey\x12/\n" +
-	"\x06doubts\x18\a \x03(\v2\x17.postern.admin.v1.DoubtR\x06doubts\x1a?\n" +
+	"\x06doubts\x18\a \x03(\v2\x17.postern.admin.v1.DoubtR\x06doubts\x12%\n" +
+	"\x0estates_reasons\x18\b \x01(\bR\rstatesReasons\x1a?\n" +
 	"\x11UnaskedEdgesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"T\n" +
@@ -9210,7 +9267,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\arefusal\x18d \x01(\v2\x19.postern.edge.v1.DecisionR\arefusal\x12\x16\n" +
 	"\x06status\x18e \x01(\rR\x06status\x12\x18\n" +
 	"\achoices\x18f \x03(\tR\achoices\x12)\n" +
-	"\x10connection_fails\x18g \x01(\bR\x0fconnectionFails\"\xb5\x01\n" +
+	"\x10connection_fails\x18g \x01(\bR\x0fconnectionFails\"\xc0\x02\n" +
 	"\x03Hop\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x16\n" +
@@ -9218,7 +9275,12 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\aignored\x18\x04 \x01(\bR\aignored\x12\x16\n" +
 	"\x06detail\x18\x05 \x01(\tR\x06detail\x12\x1c\n" +
 	"\tunchecked\x18d \x01(\bR\tunchecked\x12\x18\n" +
-	"\apartial\x18e \x01(\bR\apartial\"\x13\n" +
+	"\apartial\x18e \x01(\bR\apartial\x12.\n" +
+	"\x06reason\x18f \x01(\x0e2\x16.postern.hop.v1.ReasonR\x06reason\x12\x16\n" +
+	"\x06faults\x18g \x03(\tR\x06faults\x12\x12\n" +
+	"\x04port\x18h \x01(\x05R\x04port\x12\x19\n" +
+	"\bleads_to\x18i \x01(\tR\aleadsTo\x12\x12\n" +
+	"\x04cidr\x18j \x01(\tR\x04cidr\"\x13\n" +
 	"\x11ListLabelsRequest\"E\n" +
 	"\x12ListLabelsResponse\x12/\n" +
 	"\x06labels\x18\x01 \x03(\v2\x17.postern.admin.v1.LabelR\x06labels\"t\n" +
@@ -9597,19 +9659,20 @@ var file_postern_admin_v1_admin_proto_goTypes = []any{
 	(*v13.Question)(nil),                  // 156: postern.dns.v1.Question
 	(*v13.Explanation)(nil),               // 157: postern.dns.v1.Explanation
 	(*v13.Routing)(nil),                   // 158: postern.dns.v1.Routing
-	(*v13.Progress)(nil),                  // 159: postern.dns.v1.Progress
-	(*v12.CanaryCounts)(nil),              // 160: postern.edge.v1.CanaryCounts
-	(*v12.LogPage)(nil),                   // 161: postern.edge.v1.LogPage
-	(*ListFlowsRequest)(nil),              // 162: postern.admin.v1.ListFlowsRequest
-	(*ReportFlowsRequest)(nil),            // 163: postern.admin.v1.ReportFlowsRequest
-	(*CheckFlowsRequest)(nil),             // 164: postern.admin.v1.CheckFlowsRequest
-	(*WatchOutagesRequest)(nil),           // 165: postern.admin.v1.WatchOutagesRequest
-	(*CheckRequest)(nil),                  // 166: postern.admin.v1.CheckRequest
-	(*ListFlowsResponse)(nil),             // 167: postern.admin.v1.ListFlowsResponse
-	(*ReportFlowsResponse)(nil),           // 168: postern.admin.v1.ReportFlowsResponse
-	(*CheckFlowsResponse)(nil),            // 169: postern.admin.v1.CheckFlowsResponse
-	(*WatchOutagesResponse)(nil),          // 170: postern.admin.v1.WatchOutagesResponse
-	(*CheckResponse)(nil),                 // 171: postern.admin.v1.CheckResponse
+	(v14.Reason)(0),                       // 159: postern.hop.v1.Reason
+	(*v13.Progress)(nil),                  // 160: postern.dns.v1.Progress
+	(*v12.CanaryCounts)(nil),              // 161: postern.edge.v1.CanaryCounts
+	(*v12.LogPage)(nil),                   // 162: postern.edge.v1.LogPage
+	(*ListFlowsRequest)(nil),              // 163: postern.admin.v1.ListFlowsRequest
+	(*ReportFlowsRequest)(nil),            // 164: postern.admin.v1.ReportFlowsRequest
+	(*CheckFlowsRequest)(nil),             // 165: postern.admin.v1.CheckFlowsRequest
+	(*WatchOutagesRequest)(nil),           // 166: postern.admin.v1.WatchOutagesRequest
+	(*CheckRequest)(nil),                  // 167: postern.admin.v1.CheckRequest
+	(*ListFlowsResponse)(nil),             // 168: postern.admin.v1.ListFlowsResponse
+	(*ReportFlowsResponse)(nil),           // 169: postern.admin.v1.ReportFlowsResponse
+	(*CheckFlowsResponse)(nil),            // 170: postern.admin.v1.CheckFlowsResponse
+	(*WatchOutagesResponse)(nil),          // 171: postern.admin.v1.WatchOutagesResponse
+	(*CheckResponse)(nil),                 // 172: postern.admin.v1.CheckResponse
 }
 var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	8,   // 0: postern.admin.v1.Node.last_known:type_name -> postern.admin.v1.LastKnown
@@ -9695,123 +9758,124 @@ var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	0,   // 80: postern.admin.v1.Dependency.kind:type_name -> postern.admin.v1.DependencyKind
 	94,  // 81: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
 	148, // 82: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
-	97,  // 83: postern.admin.v1.ListLabelsResponse.labels:type_name -> postern.admin.v1.Label
-	100, // 84: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
-	100, // 85: postern.admin.v1.ListWarningsResponse.gaps:type_name -> postern.admin.v1.Warning
-	38,  // 86: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
-	103, // 87: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
-	141, // 88: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
-	5,   // 89: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
-	159, // 90: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
-	108, // 91: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
-	109, // 92: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
-	118, // 93: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
-	118, // 94: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
-	160, // 95: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
-	161, // 96: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
-	2,   // 97: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
-	9,   // 98: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
-	12,  // 99: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
-	14,  // 100: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
-	16,  // 101: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
-	18,  // 102: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
-	21,  // 103: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
-	23,  // 104: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
-	25,  // 105: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
-	27,  // 106: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
-	31,  // 107: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
-	33,  // 108: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
-	35,  // 109: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
-	37,  // 110: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
-	42,  // 111: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
-	44,  // 112: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
-	47,  // 113: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
-	49,  // 114: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
-	52,  // 115: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
-	54,  // 116: postern.admin.v1.Admin.RouteFunctionCall:input_type -> postern.admin.v1.RouteFunctionCallRequest
-	56,  // 117: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
-	59,  // 118: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
-	64,  // 119: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
-	66,  // 120: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
-	68,  // 121: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
-	70,  // 122: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
-	72,  // 123: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
-	74,  // 124: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
-	80,  // 125: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
-	77,  // 126: postern.admin.v1.Admin.ReadRequests:input_type -> postern.admin.v1.ReadRequestsRequest
-	162, // 127: postern.admin.v1.Admin.ListFlows:input_type -> postern.admin.v1.ListFlowsRequest
-	163, // 128: postern.admin.v1.Admin.ReportFlows:input_type -> postern.admin.v1.ReportFlowsRequest
-	164, // 129: postern.admin.v1.Admin.CheckFlows:input_type -> postern.admin.v1.CheckFlowsRequest
-	165, // 130: postern.admin.v1.Admin.WatchOutages:input_type -> postern.admin.v1.WatchOutagesRequest
-	82,  // 131: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
-	84,  // 132: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
-	87,  // 133: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
-	166, // 134: postern.admin.v1.Admin.Check:input_type -> postern.admin.v1.CheckRequest
-	95,  // 135: postern.admin.v1.Admin.ListLabels:input_type -> postern.admin.v1.ListLabelsRequest
-	98,  // 136: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
-	101, // 137: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
-	106, // 138: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
-	110, // 139: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
-	116, // 140: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
-	112, // 141: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
-	114, // 142: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
-	121, // 143: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
-	119, // 144: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
-	104, // 145: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
-	7,   // 146: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
-	10,  // 147: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
-	13,  // 148: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
-	15,  // 149: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
-	17,  // 150: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
-	19,  // 151: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
-	22,  // 152: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
-	24,  // 153: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
-	26,  // 154: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
-	28,  // 155: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
-	32,  // 156: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
-	34,  // 157: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
-	36,  // 158: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
-	40,  // 159: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
-	43,  // 160: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
-	45,  // 161: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
-	48,  // 162: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
-	50,  // 163: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
-	53,  // 164: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
-	55,  // 165: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
-	57,  // 166: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
-	60,  // 167: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
-	65,  // 168: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
-	67,  // 169: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
-	69,  // 170: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
-	71,  // 171: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
-	73,  // 172: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
-	76,  // 173: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
-	81,  // 174: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
-	78,  // 175: postern.admin.v1.Admin.ReadRequests:output_type -> postern.admin.v1.ReadRequestsResponse
-	167, // 176: postern.admin.v1.Admin.ListFlows:output_type -> postern.admin.v1.ListFlowsResponse
-	168, // 177: postern.admin.v1.Admin.ReportFlows:output_type -> postern.admin.v1.ReportFlowsResponse
-	169, // 178: postern.admin.v1.Admin.CheckFlows:output_type -> postern.admin.v1.CheckFlowsResponse
-	170, // 179: postern.admin.v1.Admin.WatchOutages:output_type -> postern.admin.v1.WatchOutagesResponse
-	83,  // 180: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
-	85,  // 181: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
-	88,  // 182: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
-	171, // 183: postern.admin.v1.Admin.Check:output_type -> postern.admin.v1.CheckResponse
-	96,  // 184: postern.admin.v1.Admin.ListLabels:output_type -> postern.admin.v1.ListLabelsResponse
-	99,  // 185: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
-	102, // 186: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
-	107, // 187: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
-	111, // 188: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
-	117, // 189: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
-	113, // 190: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
-	115, // 191: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
-	122, // 192: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
-	120, // 193: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
-	105, // 194: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
-	146, // [146:195] is the sub-list for method output_type
-	97,  // [97:146] is the sub-list for method input_type
-	97,  // [97:97] is the sub-list for extension type_name
-	97,  // [97:97] is the sub-list for extension extendee
-	0,   // [0:97] is the sub-list for field type_name
+	159, // 83: postern.admin.v1.Hop.reason:type_name -> postern.hop.v1.Reason
+	97,  // 84: postern.admin.v1.ListLabelsResponse.labels:type_name -> postern.admin.v1.Label
+	100, // 85: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
+	100, // 86: postern.admin.v1.ListWarningsResponse.gaps:type_name -> postern.admin.v1.Warning
+	38,  // 87: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
+	103, // 88: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
+	141, // 89: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	5,   // 90: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
+	160, // 91: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
+	108, // 92: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
+	109, // 93: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
+	118, // 94: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
+	118, // 95: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
+	161, // 96: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
+	162, // 97: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
+	2,   // 98: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
+	9,   // 99: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
+	12,  // 100: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
+	14,  // 101: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
+	16,  // 102: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
+	18,  // 103: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
+	21,  // 104: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
+	23,  // 105: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
+	25,  // 106: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
+	27,  // 107: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
+	31,  // 108: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
+	33,  // 109: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
+	35,  // 110: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
+	37,  // 111: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
+	42,  // 112: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
+	44,  // 113: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
+	47,  // 114: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
+	49,  // 115: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
+	52,  // 116: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
+	54,  // 117: postern.admin.v1.Admin.RouteFunctionCall:input_type -> postern.admin.v1.RouteFunctionCallRequest
+	56,  // 118: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
+	59,  // 119: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
+	64,  // 120: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
+	66,  // 121: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
+	68,  // 122: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
+	70,  // 123: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
+	72,  // 124: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
+	74,  // 125: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
+	80,  // 126: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
+	77,  // 127: postern.admin.v1.Admin.ReadRequests:input_type -> postern.admin.v1.ReadRequestsRequest
+	163, // 128: postern.admin.v1.Admin.ListFlows:input_type -> postern.admin.v1.ListFlowsRequest
+	164, // 129: postern.admin.v1.Admin.ReportFlows:input_type -> postern.admin.v1.ReportFlowsRequest
+	165, // 130: postern.admin.v1.Admin.CheckFlows:input_type -> postern.admin.v1.CheckFlowsRequest
+	166, // 131: postern.admin.v1.Admin.WatchOutages:input_type -> postern.admin.v1.WatchOutagesRequest
+	82,  // 132: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
+	84,  // 133: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
+	87,  // 134: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
+	167, // 135: postern.admin.v1.Admin.Check:input_type -> postern.admin.v1.CheckRequest
+	95,  // 136: postern.admin.v1.Admin.ListLabels:input_type -> postern.admin.v1.ListLabelsRequest
+	98,  // 137: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
+	101, // 138: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
+	106, // 139: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
+	110, // 140: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
+	116, // 141: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
+	112, // 142: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
+	114, // 143: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
+	121, // 144: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
+	119, // 145: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
+	104, // 146: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
+	7,   // 147: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
+	10,  // 148: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
+	13,  // 149: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
+	15,  // 150: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
+	17,  // 151: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
+	19,  // 152: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
+	22,  // 153: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
+	24,  // 154: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
+	26,  // 155: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
+	28,  // 156: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
+	32,  // 157: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
+	34,  // 158: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
+	36,  // 159: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
+	40,  // 160: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
+	43,  // 161: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
+	45,  // 162: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
+	48,  // 163: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
+	50,  // 164: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
+	53,  // 165: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
+	55,  // 166: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
+	57,  // 167: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
+	60,  // 168: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
+	65,  // 169: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
+	67,  // 170: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
+	69,  // 171: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
+	71,  // 172: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
+	73,  // 173: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
+	76,  // 174: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
+	81,  // 175: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
+	78,  // 176: postern.admin.v1.Admin.ReadRequests:output_type -> postern.admin.v1.ReadRequestsResponse
+	168, // 177: postern.admin.v1.Admin.ListFlows:output_type -> postern.admin.v1.ListFlowsResponse
+	169, // 178: postern.admin.v1.Admin.ReportFlows:output_type -> postern.admin.v1.ReportFlowsResponse
+	170, // 179: postern.admin.v1.Admin.CheckFlows:output_type -> postern.admin.v1.CheckFlowsResponse
+	171, // 180: postern.admin.v1.Admin.WatchOutages:output_type -> postern.admin.v1.WatchOutagesResponse
+	83,  // 181: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
+	85,  // 182: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
+	88,  // 183: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
+	172, // 184: postern.admin.v1.Admin.Check:output_type -> postern.admin.v1.CheckResponse
+	96,  // 185: postern.admin.v1.Admin.ListLabels:output_type -> postern.admin.v1.ListLabelsResponse
+	99,  // 186: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
+	102, // 187: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
+	107, // 188: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
+	111, // 189: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
+	117, // 190: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
+	113, // 191: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
+	115, // 192: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
+	122, // 193: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
+	120, // 194: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
+	105, // 195: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
+	147, // [147:196] is the sub-list for method output_type
+	98,  // [98:147] is the sub-list for method input_type
+	98,  // [98:98] is the sub-list for extension type_name
+	98,  // [98:98] is the sub-list for extension extendee
+	0,   // [0:98] is the sub-list for field type_name
 }
 
 func init() { file_postern_admin_v1_admin_proto_init() }

@@ -9,6 +9,7 @@
 package edgev1
 
 import (
+	v1 "github.com/posternhq/postern/proto/postern/hop/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -389,8 +390,10 @@ type ProbeResult struct {
 	NotServed bool `protobuf:"varint,15,opt,name=not_served,json=notServed,proto3" json:"not_served,omitempty"`
 	// The ARN of the function of the method's Lambda authorizer, if the dry run has skipped that authorizer.
 	AuthorizerFunctionArn string `protobuf:"bytes,16,opt,name=authorizer_function_arn,json=authorizerFunctionArn,proto3" json:"authorizer_function_arn,omitempty"`
-	unknownFields         protoimpl.UnknownFields
-	sizeCache             protoimpl.SizeCache
+	// Whether the steps state their reasons and faults as values. Edges of earlier releases send only details.
+	StatesReasons bool `protobuf:"varint,230,opt,name=states_reasons,json=statesReasons,proto3" json:"states_reasons,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ProbeResult) Reset() {
@@ -535,6 +538,13 @@ func (x *ProbeResult) GetAuthorizerFunctionArn() string {
 	return ""
 }
 
+func (x *ProbeResult) GetStatesReasons() bool {
+	if x != nil {
+		return x.StatesReasons
+	}
+	return false
+}
+
 // StepResult is the result of one step of a dry run.
 type StepResult struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -543,7 +553,10 @@ type StepResult struct {
 	Outcome StepOutcome            `protobuf:"varint,3,opt,name=outcome,proto3,enum=postern.edge.v1.StepOutcome" json:"outcome,omitempty"`
 	Detail  string                 `protobuf:"bytes,4,opt,name=detail,proto3" json:"detail,omitempty"`
 	// Set if an outage fails some of the requests at this step. The dry run follows the others.
-	Partial       bool `protobuf:"varint,200,opt,name=partial,proto3" json:"partial,omitempty"`
+	Partial bool      `protobuf:"varint,200,opt,name=partial,proto3" json:"partial,omitempty"`
+	Reason  v1.Reason `protobuf:"varint,201,opt,name=reason,proto3,enum=postern.hop.v1.Reason" json:"reason,omitempty"`
+	// The injected faults to which the step's outcome is due.
+	Faults        []string `protobuf:"bytes,202,rep,name=faults,proto3" json:"faults,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -611,6 +624,20 @@ func (x *StepResult) GetPartial() bool {
 		return x.Partial
 	}
 	return false
+}
+
+func (x *StepResult) GetReason() v1.Reason {
+	if x != nil {
+		return x.Reason
+	}
+	return v1.Reason(0)
+}
+
+func (x *StepResult) GetFaults() []string {
+	if x != nil {
+		return x.Faults
+	}
+	return nil
 }
 
 // BackendRequest is a request that an integration has built, but not sent.
@@ -757,7 +784,7 @@ var File_postern_edge_v1_probe_proto protoreflect.FileDescriptor
 
 const file_postern_edge_v1_probe_proto_rawDesc = "" +
 	"\n" +
-	"\x1bpostern/edge/v1/probe.proto\x12\x0fpostern.edge.v1\x1a\x1epostern/edge/v1/decision.proto\x1a\x1apostern/edge/v1/edge.proto\"\xb0\x05\n" +
+	"\x1bpostern/edge/v1/probe.proto\x12\x0fpostern.edge.v1\x1a\x1epostern/edge/v1/decision.proto\x1a\x1apostern/edge/v1/edge.proto\x1a\x1bpostern/hop/v1/reason.proto\"\xb0\x05\n" +
 	"\x05Probe\x12\x1a\n" +
 	"\bendpoint\x18\x01 \x01(\tR\bendpoint\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x16\n" +
@@ -780,7 +807,7 @@ const file_postern_edge_v1_probe_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aE\n" +
 	"\x17FailingAuthorizersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xbe\x05\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe6\x05\n" +
 	"\vProbeResult\x12+\n" +
 	"\x11certificate_names\x18\x01 \x03(\tR\x10certificateNames\x12/\n" +
 	"\x13certificate_matches\x18\x02 \x01(\bR\x12certificateMatches\x12/\n" +
@@ -800,14 +827,17 @@ const file_postern_edge_v1_probe_proto_rawDesc = "" +
 	"\rno_connection\x18\x0e \x01(\tR\fnoConnection\x12\x1d\n" +
 	"\n" +
 	"not_served\x18\x0f \x01(\bR\tnotServed\x126\n" +
-	"\x17authorizer_function_arn\x18\x10 \x01(\tR\x15authorizerFunctionArn\"\xa5\x01\n" +
+	"\x17authorizer_function_arn\x18\x10 \x01(\tR\x15authorizerFunctionArn\x12&\n" +
+	"\x0estates_reasons\x18\xe6\x01 \x01(\bR\rstatesReasons\"\xef\x01\n" +
 	"\n" +
 	"StepResult\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x126\n" +
 	"\aoutcome\x18\x03 \x01(\x0e2\x1c.postern.edge.v1.StepOutcomeR\aoutcome\x12\x16\n" +
 	"\x06detail\x18\x04 \x01(\tR\x06detail\x12\x19\n" +
-	"\apartial\x18\xc8\x01 \x01(\bR\apartial\"\xc1\x03\n" +
+	"\apartial\x18\xc8\x01 \x01(\bR\apartial\x12/\n" +
+	"\x06reason\x18\xc9\x01 \x01(\x0e2\x16.postern.hop.v1.ReasonR\x06reason\x12\x17\n" +
+	"\x06faults\x18\xca\x01 \x03(\tR\x06faults\"\xc1\x03\n" +
 	"\x0eBackendRequest\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12F\n" +
@@ -873,6 +903,7 @@ var file_postern_edge_v1_probe_proto_goTypes = []any{
 	nil,                    // 9: postern.edge.v1.BackendRequest.HeadersEntry
 	(*AccessKey)(nil),      // 10: postern.edge.v1.AccessKey
 	(*Decision)(nil),       // 11: postern.edge.v1.Decision
+	(v1.Reason)(0),         // 12: postern.hop.v1.Reason
 }
 var file_postern_edge_v1_probe_proto_depIdxs = []int32{
 	7,  // 0: postern.edge.v1.Probe.headers:type_name -> postern.edge.v1.Probe.HeadersEntry
@@ -884,12 +915,13 @@ var file_postern_edge_v1_probe_proto_depIdxs = []int32{
 	5,  // 6: postern.edge.v1.ProbeResult.steps:type_name -> postern.edge.v1.StepResult
 	6,  // 7: postern.edge.v1.ProbeResult.backend:type_name -> postern.edge.v1.BackendRequest
 	1,  // 8: postern.edge.v1.StepResult.outcome:type_name -> postern.edge.v1.StepOutcome
-	9,  // 9: postern.edge.v1.BackendRequest.headers:type_name -> postern.edge.v1.BackendRequest.HeadersEntry
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	12, // 9: postern.edge.v1.StepResult.reason:type_name -> postern.hop.v1.Reason
+	9,  // 10: postern.edge.v1.BackendRequest.headers:type_name -> postern.edge.v1.BackendRequest.HeadersEntry
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_postern_edge_v1_probe_proto_init() }
