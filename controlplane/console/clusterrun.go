@@ -41,6 +41,8 @@ func (v *visit) run() error {
 	return v.part(http.StatusOK, "cluster", "ran", said)
 }
 
+// carryOut runs a command. A command whose goal is already reached succeeds, because a browser repeats a request whose
+// connection breaks, and the command itself often breaks it: the cluster's address moves its clients to healthy nodes.
 func (v *visit) carryOut(words []string, said *done) error {
 	if len(words) < 2 {
 		return apierr.BadRequest("The command is missing")
@@ -48,12 +50,11 @@ func (v *visit) carryOut(words []string, said *done) error {
 	rest := words[2:]
 	switch strings.Join(words[:2], " ") {
 	case "cluster kill":
-		if v.hasEnded(rest) {
-			// The process has already exited, so report success. A browser repeats this request if the
-			// first attempt killed the node that was serving it.
+		err := v.order(http.MethodPost, "/kill", map[string]any{"targets": rest}, said)
+		if err != nil && v.hasEnded(rest) {
 			return nil
 		}
-		return v.order(http.MethodPost, "/kill", map[string]any{"targets": rest}, said)
+		return err
 	case "cluster pause", "cluster resume", "cluster restart":
 		return v.order(http.MethodPost, "/"+words[1], map[string]any{"targets": rest}, said)
 	case "cluster partition":
@@ -129,7 +130,28 @@ func (v *visit) addFault(words []string, said *done) error {
 func (v *visit) clearFaults(ids []string, said *done) error {
 	cleared, err := v.faults().Clear(v.ctx, ids...)
 	said.Silent = cleared.Silent
-	return err
+	if err == nil || v.cfg.Supervisor == nil {
+		return err
+	}
+	remaining := v.withoutInactiveFaults(ids)
+	switch len(remaining) {
+	case len(ids):
+		return err
+	case 0:
+		return nil
+	}
+	return v.clearFaults(remaining, said)
+}
+
+// withoutInactiveFaults removes the IDs of faults that are known to have been cleared or to have expired.
+func (v *visit) withoutInactiveFaults(ids []string) []string {
+	active, err := v.faults().List(v.ctx)
+	if err != nil {
+		return ids
+	}
+	return slices.DeleteFunc(slices.Clone(ids), func(id string) bool {
+		return !slices.ContainsFunc(active, func(f faults.Active) bool { return f.ID == id })
+	})
 }
 
 func (v *visit) faults() faults.Cluster {

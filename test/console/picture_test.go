@@ -42,6 +42,14 @@ func (b *tab) leaderBesides(former string) (leader string) {
 	return leader
 }
 
+// failOnRefusedCommands copies each error that the picture shows to the browser's console, which must stay empty.
+func (b *tab) failOnRefusedCommands() {
+	b.Helper()
+	look[any](b, `new MutationObserver(() => {
+		document.querySelectorAll("#picture-result .bad").forEach(e => console.error(e.innerText));
+	}).observe(document.getElementById("picture-result"), {childList: true}); 0`)
+}
+
 // TestClusterPicture breaks and repairs five nodes by the picture's buttons, without reloading the page.
 func TestClusterPicture(t *testing.T) {
 	chromium(t)
@@ -78,6 +86,7 @@ func TestClusterPicture(t *testing.T) {
 	b.goTo("/console/")
 	b.draws("#check .tag.good")
 	b.goTo("/console/cluster")
+	b.failOnRefusedCommands()
 	first := b.leaderBesides("")
 	b.order("Isolate " + first)
 	second := b.leaderBesides(first)

@@ -1,0 +1,52 @@
+package console
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+)
+
+// strictSupervisor has an exited node n1, a node n2 that it cannot kill, and the active fault 2. Like the real
+// supervisor, it refuses to kill a process that has exited, and to clear a fault that is not active.
+type strictSupervisor struct {
+	cleared []string
+}
+
+func (s *strictSupervisor) Call(_ context.Context, method, _ string, in, out any) error {
+	if method == http.MethodGet {
+		return json.Unmarshal([]byte(`{"members": [{"name": "n1", "state": "ended"}, {"name": "n2", "state": "running"}],
+			"faults": [{"id": "2", "fault": "links n1 n2 blackhole"}]}`), out)
+	}
+	if ids, _ := in.(map[string]any)["ids"].([]string); slices.Equal(ids, []string{"2"}) {
+		s.cleared = ids
+		return nil
+	}
+	return errors.New("refused")
+}
+
+func (*strictSupervisor) DirFlag() string { return "" }
+
+func TestRepeatedCommandsSucceed(t *testing.T) {
+	for command, want := range map[string]struct {
+		fails   bool
+		cleared []string
+	}{
+		"cluster kill n1": {},
+		"cluster kill n2": {fails: true},
+		"fault clear 1":   {},
+		"fault clear 1 2": {cleared: []string{"2"}},
+	} {
+		s := &strictSupervisor{}
+		v := &visit{Console: New(Config{Supervisor: s}), admin: adminv1.NewAdminClient(withPlaces()), ctx: t.Context()}
+		err := v.carryOut(strings.Fields(command), &done{})
+		if (err != nil) != want.fails || !slices.Equal(s.cleared, want.cleared) {
+			t.Errorf("%s: got the error %v and cleared %v, want %+v", command, err, s.cleared, want)
+		}
+	}
+}
