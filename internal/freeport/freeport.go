@@ -2,20 +2,18 @@
 //
 // All its ports are below the ephemeral range (from 32768 on Linux). The system can assign an ephemeral
 // port to an outgoing connection at any moment, and a listener on that port would then fail.
+//
+// A port stays reserved until the process that found it exits. No other process gets the port from this package, so the
+// port is still free when its listener starts, or restarts after a kill.
 package freeport
 
 import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"strconv"
-)
-
-const (
-	first = 18000
-	last  = 32000
+	"syscall"
 )
 
 // Closed is an address at which nothing listens, for tests of refused connections. Neither the system nor this package
@@ -29,6 +27,9 @@ type Ports struct {
 
 // Release frees the ports, so that the real listeners can bind them.
 func (p *Ports) Release() {
+	// A child that another goroutine is starting has copies of the sockets until it runs its program.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
 	for _, c := range p.held {
 		_ = c.Close()
 	}
@@ -38,11 +39,14 @@ func (p *Ports) Release() {
 // Block returns the first of n consecutive ports that are free for TCP and UDP.
 func (p *Ports) Block(n int) (int, error) {
 	var failed error
-	for range 200 {
-		start := first + rand.IntN(last-first-n)
+	for range maxAttempts {
+		start, err := reserved.take(n)
+		if err != nil {
+			return 0, fmt.Errorf("reserve %d ports: %w", n, err)
+		}
 		var block Ports
 		for port := start; port < start+n; port++ {
-			if failed = block.Hold(net.JoinHostPort("127.0.0.1", strconv.Itoa(port))); failed != nil {
+			if failed = block.Hold(onLoopback(port)); failed != nil {
 				break
 			}
 		}
@@ -72,13 +76,14 @@ func (p *Ports) Hold(address string) error {
 // Address returns a free address on loopback.
 func (p *Ports) Address() (string, error) {
 	port, err := p.Block(1)
-	return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)), err
+	return onLoopback(port), err
 }
 
-// Find returns a port that is free for TCP and UDP on 127.0.0.1. Another process may take it
-// before the caller listens, which then fails.
+// Find returns a port that is free for TCP and UDP on 127.0.0.1.
 func Find() (int, error) {
 	var p Ports
 	defer p.Release()
 	return p.Block(1)
 }
+
+func onLoopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
