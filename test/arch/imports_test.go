@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -20,15 +21,19 @@ type pkg struct {
 	Doc          string
 	GoFiles      []string
 	Imports      []string
+	Deps         []string
 	TestImports  []string
 	XTestImports []string
 }
 
+var listModule = sync.OnceValues(func() ([]byte, error) {
+	return exec.Command("go", "list", "-json=ImportPath,Dir,Doc,GoFiles,Imports,Deps,TestImports,XTestImports", module+"/...").Output()
+})
+
 // packages lists the packages of the module.
 func packages(t *testing.T) []pkg {
 	t.Helper()
-	cmd := exec.Command("go", "list", "-json=ImportPath,Dir,Doc,GoFiles,Imports,TestImports,XTestImports", module+"/...")
-	out, err := cmd.Output()
+	out, err := listModule()
 	if err != nil {
 		t.Fatalf("go list: %v", err)
 	}
@@ -201,11 +206,9 @@ func TestImports(t *testing.T) {
 
 // TestBinaryImportsNoTestCode checks that nothing under test/ is compiled into the binary.
 func TestBinaryImportsNoTestCode(t *testing.T) {
-	out, err := exec.Command("go", "list", "-deps", module+"/cmd/postern").Output()
-	if err != nil {
-		t.Fatalf("go list: %v", err)
-	}
-	for _, path := range strings.Fields(string(out)) {
+	all := packages(t)
+	binary := all[slices.IndexFunc(all, func(p pkg) bool { return p.ImportPath == module+"/cmd/postern" })]
+	for _, path := range binary.Deps {
 		if within(path, module+"/test") {
 			t.Errorf("the postern binary imports the test package %s", path)
 		}
