@@ -28,9 +28,9 @@ AGREEMENT ?=
 SWEEPS ?=
 # The product and its tests are pure Go; only the race detector needs C.
 export CGO_ENABLED ?= 0
-# The compiler and the linker are a sixth faster if they collect garbage less often. Their output is the same, so
+# The compiler and the linker are faster if they collect garbage only near a limit. Their output is the same, so
 # these builds share the cache with a plain go build.
-FAST_TOOLS := -toolexec 'env GOGC=400'
+FAST_TOOLS := -toolexec 'env GOGC=off GOMEMLIMIT=1GiB'
 
 # The binary reports this commit. The linker sets it, because GOFLAGS may turn off the go command's own record.
 BUILD_COMMIT = $(shell git describe --always --abbrev=40 --exclude '*' --dirty=+dirty 2>/dev/null)
@@ -59,25 +59,36 @@ dev: build ## a cluster on loopback for AWS clients
 
 # The packages under test/ that `make test` runs. The others are suites that take minutes or drive
 # other programs. Under -short, the remaining packages skip their own tests of that kind.
-QUICK_UNDER_TEST := accepted|arch|linearize|smoke
-QUICK = $(shell $(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | grep -v '/test/'; \
-	 $(GO) list ./test/... | grep -E '/test/($(QUICK_UNDER_TEST))$$')
+QUICK_UNDER_TEST := $(addprefix ./test/,accepted arch linearize slowonly smoke)
+TESTED = $(shell $(GO) list -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | \
+	sed 's,^github.com/posternhq/postern,.,')
+# The longest packages start first, so that they do not run alone at the end. The go command ignores repeated names.
+QUICK = ./cmd/postern ./controlplane ./controlplane/cluster ./cmd/postern/role ./dataplane/edge \
+	./controlplane/emulator/cloudformation ./controlplane/publish $(QUICK_UNDER_TEST) $(filter-out ./test/%,$(TESTED))
+# Many tests mostly wait, so a small machine runs more packages at once than it has cores.
+JOBS ?= $(shell cores=$$(getconf _NPROCESSORS_ONLN); echo $$((cores > 6 ? cores : 6)))
 
 # `make lint` runs go vet, which would add a third to the time here.
 .PHONY: test
 test: ## the unit tests and one cluster of real processes; needs only Go
 	@echo "go test -short: the first time this takes some minutes"
-	@$(GO) test $(FAST_TOOLS) -short -vet=off -timeout 15m $(TESTFLAGS) $(QUICK)
+	@$(GO) test $(FAST_TOOLS) -p $(JOBS) -short -vet=off -timeout 15m $(TESTFLAGS) $(QUICK)
 
-# SLOW lists the packages in which `make test` leaves something out: the suites, and the packages whose tests look at -short
-# or need other programs. The longest start first, so that they do not run alone at the end.
-SLOW = ./test/release ./test/terraform ./test/procs ./test/readme ./test/stacks ./controlplane/emulator/cloudformation ./chaos ./test/... \
-	$(shell git grep -lE 'testing\.Short|postern/test/optional"' -- '*.go' ':!test' | xargs -n 1 dirname | sort -u | sed 's,^,./,')
+# PARTLY_QUICK lists the packages outside test/ with tests that look at -short or need other programs.
+PARTLY_QUICK = $(shell git grep -lE 'testing\.Short|postern/test/(optional|moto|powerloss)"' -- '*.go' ':!test' | \
+	xargs -n 1 dirname | sort -u | sed 's,^,./,')
+# SLOW lists the packages in which `make test` leaves something out, starting with the longest.
+SLOW = ./test/release ./test/terraform ./test/procs ./test/readme ./test/stacks ./chaos \
+	$(filter-out $(QUICK_UNDER_TEST),$(filter ./test/%,$(TESTED))) $(PARTLY_QUICK)
+# Packages that `make test-slow` leaves out.
+EXCEPT ?=
 
-# -count=1 keeps go test from reusing a result, because it does not know that a suite depends on the binary that it builds.
+# -count=1 keeps go test from reusing a result, because it does not know that a suite depends on the binary.
 .PHONY: test-slow
-test-slow: ## the tests that `make test` leaves out; a test skips if a program that it drives is missing
-	$(GO) test -count=1 -vet=off -timeout 30m $(TESTFLAGS) $(SLOW)
+test-slow: ## the tests that `make test` leaves out; SLOW=./test/procs runs one package
+	$(GO) build $(FAST_TOOLS) -ldflags='-s -w' -o bin/test/ ./cmd/postern ./test/slowonly
+	@POSTERN_TEST_BINARY="$(CURDIR)/bin/test/postern" $(GO) test $(FAST_TOOLS) -p 3 -count=1 -vet=off -timeout 30m \
+		-exec "'$(CURDIR)/bin/test/slowonly' '$(CURDIR)/test'" $(TESTFLAGS) $(filter-out $(EXCEPT),$(SLOW))
 
 .PHONY: test-all
 test-all: test test-slow ## every test
@@ -151,8 +162,8 @@ kubernetes: ## the Helm chart under load, on a real Kubernetes in its own namesp
 	test/hosts/kubernetes bin/kubernetes.test -test.v -test.timeout 15m -image bin/packages/*.image.tar
 
 .PHONY: upgrades
-upgrades: ## build every release, and upgrade a cluster of it under load; `make test-slow` does so for the latest
-	$(GO) test -count=1 -timeout 60m -run 'TestUpgrade|TestSecretsAreSealed' ./test/release -all-releases
+upgrades: ## build each earlier release, and upgrade a cluster of it under load; `make test-slow` does so for the latest
+	$(GO) test -count=1 -timeout 60m -run 'TestUpgrade|TestSecretsAreSealed' ./test/release -earlier-releases
 
 .PHONY: procs
 procs: ## tests that start, pause and kill real processes
@@ -263,7 +274,7 @@ check-tidy: ## check that go.mod and go.sum are tidy
 	cd test/bench/cluster && $(GO) mod tidy -diff
 
 .PHONY: lint
-lint: $(TOOLS)/golangci-lint $(TOOLS)/buf ## gofmt, golangci-lint (go vet is one of its linters), buf lint and the import rules
+lint: $(TOOLS)/golangci-lint $(TOOLS)/buf ## gofmt, golangci-lint (go vet is one of its linters) and buf lint
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "not gofmt'ed:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
 	$(TOOLS)/golangci-lint run ./...
 	cd test/bench/policy && ../../../$(TOOLS)/golangci-lint run ./...
@@ -271,7 +282,6 @@ lint: $(TOOLS)/golangci-lint $(TOOLS)/buf ## gofmt, golangci-lint (go vet is one
 	cd test/bench/cluster && ../../../$(TOOLS)/golangci-lint run ./...
 	$(TOOLS)/buf lint
 	$(TOOLS)/buf format --diff --exit-code proto
-	$(GO) test -count=1 -timeout 0 ./test/arch
 
 .PHONY: vet-systems
 vet-systems: ## type-check all code and tests for macOS and Windows

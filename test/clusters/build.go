@@ -12,11 +12,18 @@ import (
 	"github.com/rogpeppe/go-internal/lockedfile"
 )
 
+// binaryVariable names a binary that is known to be current. `make test-slow` sets it.
+const binaryVariable = "POSTERN_TEST_BINARY"
+
 // Build compiles this module's binary into dir.
 //
 // The go command does not cache the result of linking, which takes seconds, but it leaves a current output file alone.
 // All tests therefore build the same file in bin/test, and copy that file.
 func Build(ctx context.Context, dir string) (binary string, err error) {
+	binary = filepath.Join(dir, "postern")
+	if current := os.Getenv(binaryVariable); current != "" {
+		return binary, copyExecutable(current, binary)
+	}
 	goMod, err := exec.CommandContext(ctx, "go", "env", "GOMOD").Output()
 	if err != nil {
 		return "", fmt.Errorf("find the module: %w", err)
@@ -30,22 +37,21 @@ func Build(ctx context.Context, dir string) (binary string, err error) {
 		return "", err
 	}
 	defer unlock()
-	cmd := exec.CommandContext(ctx, "go", "build", "-o", shared, "github.com/posternhq/postern/cmd/postern")
+	cmd := exec.CommandContext(ctx, "go", "build", "-ldflags=-s -w", "-o", shared, "github.com/posternhq/postern/cmd/postern")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build postern: %w\n%s", err, out)
 	}
-	content, err := os.ReadFile(shared)
-	if err != nil {
-		return "", err
-	}
-	binary = filepath.Join(dir, "postern")
-	return binary, writeExecutable(binary, content)
+	return binary, copyExecutable(shared, binary)
 }
 
-// writeExecutable writes a program that the caller may start at once. A process that another goroutine forks would
+// copyExecutable copies a program that the caller may start at once. A process that another goroutine forks would
 // inherit the open file for a moment, and the kernel refuses to run a file that is open for writing.
-func writeExecutable(name string, content []byte) error {
+func copyExecutable(from, to string) error {
+	content, err := os.ReadFile(from)
+	if err != nil {
+		return err
+	}
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
-	return os.WriteFile(name, content, 0o755)
+	return os.WriteFile(to, content, 0o755)
 }

@@ -38,17 +38,17 @@ const (
 	latest = "432ae5b6a3dad4dc0fdfaca77b2539dabad1f4c5"
 )
 
-var allReleases = flag.Bool("all-releases", false, "also build the releases before the latest, and upgrade from them")
+var earlierReleases = flag.Bool("earlier-releases", false, "upgrade from the releases before the latest, instead of the latest")
 
 // buildRelease builds the binary of a release in dir. Each build takes minutes, so the test skips for a release before
-// the latest unless -all-releases is set. TestData opens the data of all releases.
+// the latest unless -earlier-releases is set. TestData opens the data of all releases.
 func buildRelease(t *testing.T, commit, dir string) string {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("real processes are not for -short")
 	}
-	if commit != latest && !*allReleases {
-		t.Skip("only make upgrades builds this release")
+	if isEarlier := commit != latest; isEarlier != *earlierReleases {
+		t.Skip("make test-slow builds the latest release, and make upgrades builds the earlier ones")
 	}
 	binary := filepath.Join(dir, "postern-old")
 	run(t, checkout(t, commit), "go", "build", "-o", binary, "./cmd/postern")
