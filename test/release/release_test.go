@@ -25,6 +25,7 @@ import (
 	_ "github.com/posternhq/postern/proto/postern/ecr/v1"
 	_ "github.com/posternhq/postern/proto/postern/edge/v1"
 	_ "github.com/posternhq/postern/proto/postern/elbv2/v1"
+	_ "github.com/posternhq/postern/proto/postern/forwarding/v1"
 	_ "github.com/posternhq/postern/proto/postern/iam/v1"
 	_ "github.com/posternhq/postern/proto/postern/logs/v1"
 	_ "github.com/posternhq/postern/proto/postern/ram/v1"

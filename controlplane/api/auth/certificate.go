@@ -26,6 +26,7 @@ var restricted = []struct {
 	roles  []pki.Role
 }{
 	{"/postern.cluster.v1.Peer/", []pki.Role{pki.RoleServer}},
+	{"/postern.forwarding.v1.Forwarding/", []pki.Role{pki.RoleServer}},
 	{"/postern.sync.v1.EdgeSync/", []pki.Role{pki.RoleEdge, pki.RoleDNS}},
 	{"/postern.sync.v1.ServiceRelay/", []pki.Role{pki.RoleEdge}},
 }
