@@ -26,7 +26,7 @@ type trio struct {
 	wires *wires.Net
 }
 
-func startTrio(t *testing.T, change func(*Config)) *trio {
+func startTrio(t testing.TB, change func(*Config)) *trio {
 	t.Helper()
 	ca, err := pki.LoadOrCreateCA(t.TempDir())
 	if err != nil {
@@ -78,7 +78,7 @@ func startTrio(t *testing.T, change func(*Config)) *trio {
 	return c
 }
 
-func (c *trio) awaitReady(t *testing.T, nodes ...*Server) {
+func (c *trio) awaitReady(t testing.TB, nodes ...*Server) {
 	t.Helper()
 	poll.Until(t, "all nodes are ready", func() bool {
 		return !slices.ContainsFunc(nodes, func(s *Server) bool { return s.Ready() != nil })
