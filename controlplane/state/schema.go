@@ -55,6 +55,7 @@ func newTables() tables {
 	for _, t := range recordTypes {
 		all[t] = table{records: newSortedMap[*record](), byID: newSortedMap[string]()}
 	}
+	all[statev1.Type_TYPE_TOKEN].records = newTokenMap()
 	return all
 }
 

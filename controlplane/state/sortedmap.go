@@ -19,7 +19,12 @@ type sortedMap[V any] interface {
 	Scan(yield func(key string, value V) bool)
 	// Ascend is like Scan, but skips the keys that are less than from.
 	Ascend(from string, yield func(key string, value V) bool)
+	// clone returns a copy that shares its memory with the map until one of the two is modified.
+	clone() sortedMap[V]
 }
+
+// btreeMap is the sortedMap for arbitrary keys.
+type btreeMap[V any] struct{ *btree.Map[string, V] }
 
 // btreeDegree is the degree of a sortedMap's B-tree. It is small because a write copies the nodes on the path to its
 // record, at most once per log entry.
@@ -28,17 +33,14 @@ const btreeDegree = 8
 // newSortedMap returns an empty map. Inlining the function would expose the B-tree to other packages.
 //
 //go:noinline
-func newSortedMap[V any]() sortedMap[V] { return btree.NewMap[string, V](btreeDegree) }
+func newSortedMap[V any]() sortedMap[V] { return btreeMap[V]{btree.NewMap[string, V](btreeDegree)} }
 
 // btreeCopyMu serializes the copying of B-trees. Copy writes to the original tree, and a dry run may copy a tree at
 // the same time as the Store.
 var btreeCopyMu sync.Mutex
 
-// cloneSortedMap returns a copy that shares its nodes with m until one of the two maps is modified.
-//
-//go:noinline
-func cloneSortedMap[V any](m sortedMap[V]) sortedMap[V] {
+func (m btreeMap[V]) clone() sortedMap[V] {
 	btreeCopyMu.Lock()
 	defer btreeCopyMu.Unlock()
-	return m.(*btree.Map[string, V]).Copy()
+	return btreeMap[V]{m.Copy()}
 }

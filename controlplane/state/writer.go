@@ -24,18 +24,18 @@ type entryApplier struct {
 	keys       Keyring
 }
 
-// The methods mutableRecords and mutableIDIndex return a B-tree of a table that is safe to modify.
+// The methods mutableRecords and mutableIDIndex return a map of a table that is safe to modify.
 
 func (w *entryApplier) mutableRecords(t statev1.Type) *table {
 	if w.tables[t].records == w.before[t].records {
-		w.tables[t].records = cloneSortedMap(w.before[t].records)
+		w.tables[t].records = w.before[t].records.clone()
 	}
 	return &w.tables[t]
 }
 
 func (w *entryApplier) mutableIDIndex(t statev1.Type) *table {
 	if w.tables[t].byID == w.before[t].byID {
-		w.tables[t].byID = cloneSortedMap(w.before[t].byID)
+		w.tables[t].byID = w.before[t].byID.clone()
 	}
 	return &w.tables[t]
 }
