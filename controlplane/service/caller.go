@@ -48,8 +48,8 @@ func CallerOf(ctx context.Context) Caller {
 		c.UserID = lastMetadataValue(md, envelope.UserID)
 		return c
 	}
-	h := identity.Anyone(c.Account)
-	c.ARN, c.UserID = partition.Of(c.Region).Local(h.ARN()), h.UserID()
+	c.ARN, c.UserID = identity.AnyoneNames(c.Account)
+	c.ARN = partition.Of(c.Region).Local(c.ARN)
 	return c
 }
 

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -26,24 +27,25 @@ func callID(ctx context.Context, c Caller, req proto.Message) string {
 		return ""
 	}
 	method, _ := grpc.Method(ctx)
-	encoded, err := proto.MarshalOptions{Deterministic: true}.Marshal(req)
+	encoded := make([]byte, 0, 256)
+	for _, part := range []string{c.Account, c.Region, c.ARN, method, invocation} {
+		encoded = strconv.AppendInt(encoded, int64(len(part)), 10)
+		encoded = append(append(encoded, ':'), part...)
+	}
+	encoded, err := proto.MarshalOptions{Deterministic: true}.MarshalAppend(encoded, req)
 	if err != nil {
 		// This cannot happen, because the request was decoded from the wire.
 		panic(fmt.Sprintf("marshal %T: %v", req, err))
 	}
-	h := sha256.New()
-	for _, part := range []string{c.Account, c.Region, c.ARN, method, invocation} {
-		fmt.Fprintf(h, "%d:%s", len(part), part)
-	}
-	h.Write(encoded)
-	return hex.EncodeToString(h.Sum(nil)[:16])
+	sum := sha256.Sum256(encoded)
+	return hex.EncodeToString(sum[:16])
 }
 
 // These constants determine the keys of the responses that are stored for retried calls. New keys start
 // with responseKeyPrefix. Earlier versions of Postern used legacyKeyPrefix followed by the number of the current
 // two-minute interval (a span). While such records exist, lookups try those keys too.
 const (
-	responseKeyPrefix = "call/"
+	responseKeyPrefix = state.ResponseIDPrefix
 	legacyKeyPrefix   = "invocation/"
 	legacyKeyInterval = 2 * time.Minute
 	// legacyKeyIntervals is how many past two-minute intervals a lookup tries. Earlier versions of Postern put
@@ -62,12 +64,11 @@ func responseKeys(cfg Config, v *state.View, call string) []state.Key {
 		return nil
 	}
 	keys := []state.Key{{Type: statev1.Type_TYPE_TOKEN, ID: responseKeyPrefix + call}}
-	for range v.List(statev1.Type_TYPE_TOKEN, "", "", legacyKeyPrefix) {
+	if v.HasAny(statev1.Type_TYPE_TOKEN, "", "", legacyKeyPrefix) {
 		span := cfg.Now().Unix() / int64(legacyKeyInterval/time.Second)
 		for at := span + 1; at >= span-legacyKeyIntervals; at-- {
 			keys = append(keys, state.Key{Type: statev1.Type_TYPE_TOKEN, ID: fmt.Sprintf("%s%012d/%s", legacyKeyPrefix, at, call)})
 		}
-		break
 	}
 	return keys
 }

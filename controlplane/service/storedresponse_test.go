@@ -3,6 +3,7 @@ package service_test
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"strings"
 	"sync"
@@ -234,5 +235,23 @@ func TestAnswersOfEarlierVersions(t *testing.T) {
 	}
 	if again, _, err := try(a, "1", a.api.CreateRestApi, req); servicetest.Must(t, again, err).GetId() != made.GetId() {
 		t.Error("the repeated create took effect again")
+	}
+}
+
+// A write may be repeated at a leader of another release, which must find the response under the same key.
+func TestResponseKeyIsStable(t *testing.T) {
+	a := newAttempts(t)
+	req := &apigatewayv1.CreateRestApiRequest{Name: new("once")}
+	if _, _, err := try(a, "id", a.api.CreateRestApi, req, "x-postern-principal", "arn"); err != nil {
+		t.Fatal(err)
+	}
+	const call = "12:111111111111" + "9:us-west-2" + "3:arn" + "40:/test/*apigatewayv1.CreateRestApiRequest" + "2:id"
+	hashed, err := proto.MarshalOptions{}.MarshalAppend([]byte(call), req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	sum := sha256.Sum256(hashed)
+	if id := fmt.Sprintf("call/%x", sum[:16]); a.count(statev1.Type_TYPE_TOKEN, id) != 1 {
+		t.Errorf("no response is stored as %s", id)
 	}
 }

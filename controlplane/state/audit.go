@@ -1,9 +1,9 @@
 package state
 
 import (
-	"fmt"
 	"iter"
 	"slices"
+	"strconv"
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -51,13 +51,31 @@ func (l auditLog) scan(matches func(key string) bool) iter.Seq[*statev1.Record] 
 	}
 }
 
-// appendAuditEvent stores the encoded event of a transaction.
+// appendAuditEvent stores the encoded event of a transaction. Every node does this for every write, so the record is
+// encoded without building its message.
 func (w *entryApplier) appendAuditEvent(event []byte) {
+	// overhead exceeds the size of everything in the record but the event.
+	const overhead = 48
 	w.auditCount++
-	key := Key{Type: statev1.Type_TYPE_AUDIT_EVENT, ID: fmt.Sprintf("%020d.%06d", w.index, w.auditCount)}
-	b := protowire.AppendTag(mustMarshal(&statev1.Record{Key: key.Proto()}), recordAuditEvent, protowire.BytesType)
-	b = protowire.AppendBytes(b, event)
-	w.audits = w.audits.withEvent(auditEvent{tableKeyOf(key).key, &record{created: w.index, modified: w.index, encoded: b}})
+	id := appendZeroPadded(make([]byte, 0, overhead), w.index, 20)
+	id = appendZeroPadded(append(id, '.'), uint64(w.auditCount), 6)
+
+	key := protowire.AppendTag(make([]byte, 0, overhead), keyType, protowire.VarintType)
+	key = protowire.AppendVarint(key, uint64(statev1.Type_TYPE_AUDIT_EVENT))
+	key = appendBytesField(key, keyID, id)
+	encoded := appendBytesField(make([]byte, 0, overhead+len(event)), keyField, key)
+	encoded = appendBytesField(encoded, recordAuditEvent, event)
+
+	r := &record{created: w.index, modified: w.index, encoded: encoded}
+	w.audits = w.audits.withEvent(auditEvent{encodeKey("", "", string(id)), r})
+}
+
+func appendZeroPadded(b []byte, n uint64, width int) []byte {
+	digits := strconv.AppendUint(make([]byte, 0, 20), n, 10)
+	for range width - len(digits) {
+		b = append(b, '0')
+	}
+	return append(b, digits...)
 }
 
 // AuditIDBeforeNewest returns the ID of the audit event just before the newest n events, or "" if there is none.

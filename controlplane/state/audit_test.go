@@ -1,8 +1,11 @@
 package state_test
 
 import (
+	"bytes"
 	"slices"
 	"testing"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/state"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -82,5 +85,19 @@ func TestAuditWindowOfOneEntry(t *testing.T) {
 		if len(all) != state.AuditKept || all[len(all)-1] != "newer" || ids[0] != "00000000000000000002.000003" {
 			t.Errorf("wipe %t: %d events from %s on, the last %q", wipe, len(all), ids[0], all[len(all)-1])
 		}
+	}
+}
+
+// The record is part of the state hash, so every release must derive the same bytes from a log entry.
+func TestAuditRecordEncoding(t *testing.T) {
+	s := state.New()
+	s.Apply(1234, []*statev1.Txn{event("one")})
+	key := state.Key{Type: statev1.Type_TYPE_AUDIT_EVENT, ID: "00000000000000001234.000001"}
+	want, err := proto.Marshal(state.NewRecord(key, event("one").GetAudit()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := slices.Collect(s.View().EncodedRecords()); len(got) != 1 || !bytes.HasPrefix(got[0], want) {
+		t.Errorf("got records %x, want %x followed by the indexes", got, want)
 	}
 }

@@ -67,10 +67,6 @@ type txn struct {
 	otherFields *statev1.Txn
 	// auditEvent is the encoded audit event, or nil.
 	auditEvent []byte
-
-	// lastKey caches the most recently decoded record key. A transaction's precondition and its write
-	// usually name the same record, so they can share one string.
-	lastKey string
 }
 
 type guard struct {
@@ -151,10 +147,13 @@ func (t *txn) tableKeyFor(k *keyParts) (tableKey, error) {
 	}
 	var buffer [128]byte
 	key := k.appendEncoded(buffer[:0])
-	if string(key) != t.lastKey {
-		t.lastKey = string(key)
+	// A write usually names the same record as one of the first guards, so the two can share a string.
+	for _, g := range t.guards[:min(len(t.guards), 4)] {
+		if g.key == string(key) {
+			return tableKey{typ: k.typ, key: g.key}, nil
+		}
 	}
-	return tableKey{typ: k.typ, key: t.lastKey}, nil
+	return tableKey{typ: k.typ, key: string(key)}, nil
 }
 
 // keyParts holds the fields of an encoded Key.

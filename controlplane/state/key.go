@@ -81,6 +81,11 @@ func encodeKey(a, b, c string) string {
 	return escapeKeyPart(a) + terminator + escapeKeyPart(b) + terminator + escapeKeyPart(c) + terminator
 }
 
+// encodeKeyPrefix returns the common prefix of the keys whose ID begins with idPrefix.
+func encodeKeyPrefix(account, region, idPrefix string) string {
+	return escapeKeyPart(account) + terminator + escapeKeyPart(region) + terminator + escapeKeyPart(idPrefix)
+}
+
 // escapeKeyPart encodes a key part without its terminator. The result is a prefix of the encoding of every part
 // that starts with part.
 func escapeKeyPart(part string) string {

@@ -132,7 +132,8 @@ func (s *Store) ApplyEntry(index uint64, e *Entry) []Result {
 		panic(fmt.Sprintf("state: entry %d applied after entry %d", index, old.index))
 	}
 	w := entryApplier{index: index, tables: slices.Clone(old.tables), before: old.tables, audits: old.audits, keys: s.keys}
-	w.changes = make([]change, 0, len(e.txns))
+	// A typical transaction changes one record, stores its response, and deletes an old response.
+	w.changes = make([]change, 0, 3*len(e.txns))
 	results := make([]Result, len(e.txns))
 	var t txn
 	for i, encoded := range e.txns {

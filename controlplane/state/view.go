@@ -50,7 +50,21 @@ func (v *View) Get(k Key) *statev1.Record {
 // prefix, by id.
 func (v *View) List(t statev1.Type, account, region, idPrefix string) iter.Seq[*statev1.Record] {
 	v.trackReadByPrefix(t, idPrefix)
-	return v.scanByKey(t, escapeKeyPart(account)+terminator+escapeKeyPart(region)+terminator+escapeKeyPart(idPrefix))
+	return v.scanByKey(t, encodeKeyPrefix(account, region, idPrefix))
+}
+
+// HasAny reports whether List would return a record, at less cost. It finds no audit events.
+func (v *View) HasAny(t statev1.Type, account, region, idPrefix string) (found bool) {
+	if !isKnownType(t) {
+		return false
+	}
+	v.trackReadByPrefix(t, idPrefix)
+	prefix := encodeKeyPrefix(account, region, idPrefix)
+	v.tables[t].records.Ascend(prefix, func(key string, _ *record) bool {
+		found = strings.HasPrefix(key, prefix)
+		return false
+	})
+	return found
 }
 
 // Ref refers to a record without decoding it.
@@ -73,7 +87,7 @@ func (v *View) ListRefs(t statev1.Type, account, region, idPrefix string) iter.S
 		}
 		prefix := ""
 		if account != "" {
-			prefix = escapeKeyPart(account) + terminator + escapeKeyPart(region) + terminator + escapeKeyPart(idPrefix)
+			prefix = encodeKeyPrefix(account, region, idPrefix)
 		}
 		v.tables[t].records.Ascend(prefix, func(key string, r *record) bool {
 			return strings.HasPrefix(key, prefix) && yield(Ref{tableKey{t, key}.Key(), r.created, r.modified, r})

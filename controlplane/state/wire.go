@@ -30,3 +30,7 @@ func consumeField(data []byte) (f wireField, rest []byte) {
 	}
 	return f, data[n+m:]
 }
+
+func appendBytesField(b []byte, number protowire.Number, value []byte) []byte {
+	return protowire.AppendBytes(protowire.AppendTag(b, number, protowire.BytesType), value)
+}

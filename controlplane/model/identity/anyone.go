@@ -14,11 +14,17 @@ const anyone = "postern"
 // permissions, and is not stored in the state. It is not the root user, because clients are often
 // configured to assume a role, which the root user cannot do.
 func Anyone(account string) *Holder {
-	arn := UserARN(account, "/", anyone)
+	_, id := AnyoneNames(account)
 	return &Holder{Account: account, User: &statev1.User{
-		Name: anyone, Path: "/", Id: derivedID("AIDA", arn),
+		Name: anyone, Path: "/", Id: id,
 		Permissions: &statev1.Permissions{Attached: []string{PolicyARN("aws", "/", "AdministratorAccess")}},
 	}}
+}
+
+// AnyoneNames returns the ARN and the ID of the user that Anyone returns.
+func AnyoneNames(account string) (arn, id string) {
+	arn = UserARN(account, "/", anyone)
+	return arn, derivedID("AIDA", arn)
 }
 
 // IsAnyone reports whether h is the default user that Anyone returns when authentication is off, or a
