@@ -10,6 +10,7 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	hopv1 "github.com/posternhq/postern/proto/postern/hop/v1"
 )
 
 // mapTrace presents the explanation of one request.
@@ -127,9 +128,8 @@ func (p *mapPath) locate(g *mapGraph, caller *mapObject) []string {
 	source := caller
 	destination := g.byID[g.ownerOf(p.Address, cmp.Or(caller.Parent, caller.ID))]
 	var via *mapObject
-	named := func(text string) *mapObject {
-		id := networkID().FindString(text)
-		if id == "" {
+	named := func(id string) *mapObject {
+		if !networkID().MatchString(id) {
 			return nil
 		}
 		prefix, _, _ := strings.Cut(id, "-")
@@ -142,16 +142,16 @@ func (p *mapPath) locate(g *mapGraph, caller *mapObject) []string {
 		var next *mapObject
 		switch hop.GetKind() {
 		case hopkind.Name:
-			if strings.Contains(hop.GetDetail(), access.ResolvesToEndpoint) && hop.GetPasses() {
-				destination = named(hop.GetDetail())
+			if hop.GetReason() == hopv1.Reason_REASON_RESOLVES_TO_ENDPOINT {
+				destination = named(hop.GetLeadsTo())
 			}
 		case reach.KindRoute:
-			via = named(hop.GetDetail())
+			via = named(hop.GetLeadsTo())
 		case reach.KindPeering, reach.KindGateway, reach.KindGatewayBack:
 			next = via
 			if hop.GetPasses() {
 				// A route to a peering attachment names the gateway of the next hop.
-				via = cmp.Or(named(hop.GetDetail()), via)
+				via = cmp.Or(named(hop.GetLeadsTo()), via)
 			}
 		case reach.KindEgress:
 			next = source
@@ -166,7 +166,7 @@ func (p *mapPath) locate(g *mapGraph, caller *mapObject) []string {
 				destination = g.byID[targets[0]]
 			}
 		case reach.KindTarget:
-			next = cmp.Or(named(hop.GetDetail()), destination)
+			next = cmp.Or(named(hop.GetLeadsTo()), destination)
 		case hopkind.API:
 			if next = g.find(hop.GetSubject(), mapAPI); next != nil && destination != nil && !slices.Contains(stops, destination.ID) {
 				// An endpoint refuses a public API before any network hop is reported.
@@ -175,7 +175,7 @@ func (p *mapPath) locate(g *mapGraph, caller *mapObject) []string {
 		case reach.KindLink:
 			next = g.find(hop.GetSubject(), mapLink)
 			source = next
-			destination = g.find(strings.TrimPrefix(hop.GetDetail(), "leads to the load balancer "), mapBalancer)
+			destination = g.find(hop.GetLeadsTo(), mapBalancer)
 		case hopkind.Integration, hopkind.Server:
 			next = g.find(hop.GetSubject(), mapFunction)
 		}

@@ -11,6 +11,7 @@ package relay
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -27,6 +28,8 @@ import (
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dataplane/integration"
 	"github.com/posternhq/postern/internal/clock"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	hopv1 "github.com/posternhq/postern/proto/postern/hop/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
@@ -73,6 +76,18 @@ func misconfigured(format string, args ...any) error {
 	return status.Errorf(codes.FailedPrecondition, format, args...)
 }
 
+// stoppedAt is like misconfigured, but attaches the hop that a trace reports.
+func stoppedAt(hop *adminv1.Hop) error {
+	// WithDetails fails only for a hop that cannot be encoded.
+	detailed, err := status.New(codes.FailedPrecondition, hop.GetDetail()).WithDetails(hop)
+	if err != nil {
+		return misconfigured("%s", hop.GetDetail())
+	}
+	return detailed.Err()
+}
+
+var errNoService = errors.New("no server provides")
+
 // Check returns an error, which names the fix, if integrations cannot call a service. name is the service
 // as an integration's URI gives it.
 func (r *Relay) Check(name string) error {
@@ -85,8 +100,8 @@ func (r *Relay) Check(name string) error {
 	case services.Forwards(signingName):
 		return nil
 	case !services.Serves(signingName):
-		return fmt.Errorf(reach.NoService+" %s: run an emulator such as moto, and start Postern with "+
-			"--other-services missing=URL", signingName)
+		return fmt.Errorf("%w %s: run an emulator such as moto, and start Postern with "+
+			"--other-services missing=URL", errNoService, signingName)
 	case signingName != "s3" && signingName != "ssm":
 		return fmt.Errorf("integrations cannot call Postern's own %s, only its s3 and ssm", signingName)
 	}
@@ -132,7 +147,8 @@ func (r *Relay) Call(ctx context.Context, in *syncv1.CallServiceRequest) (*syncv
 }
 
 // Authorize does what Call does, but sends nothing. It returns the response with which the service would refuse the
-// request, or nil. If the request is not complete, Authorize checks only the service and the credentials.
+// request, or nil. If the request is not complete, Authorize checks only the service and the credentials. The
+// status of an error can have a Hop as its detail, which states the reason.
 func (r *Relay) Authorize(in *syncv1.CallServiceRequest, complete bool) (*syncv1.CallServiceResponse, error) {
 	v := r.cfg.View()
 	caller, err := r.assumeCredentials(v, in)
@@ -148,11 +164,15 @@ func (r *Relay) Authorize(in *syncv1.CallServiceRequest, complete bool) (*syncv1
 
 // assumeCredentials returns the identity with which an integration calls its service.
 func (r *Relay) assumeCredentials(v *state.View, in *syncv1.CallServiceRequest) (*identity.Holder, error) {
-	if err := r.Check(in.GetService()); err != nil {
+	switch err := r.Check(in.GetService()); {
+	case errors.Is(err, errNoService):
+		return nil, stoppedAt(&adminv1.Hop{Reason: hopv1.Reason_REASON_NO_SERVICE, Detail: err.Error()})
+	case err != nil:
 		return nil, misconfigured("%v", err)
 	}
 	if o := reach.Outages(v).OfService(in.GetService(), in.GetRegion()).Total(); o != nil {
-		return nil, misconfigured("%s does not respond, because the fault %q is in force", in.GetService(), o.GetFault())
+		detail := fmt.Sprintf("%s does not respond, because the fault %q is in force", in.GetService(), o.GetFault())
+		return nil, stoppedAt(&adminv1.Hop{Faults: []string{o.GetFault()}, Detail: detail})
 	}
 	return r.identityOf(v, in)
 }

@@ -83,7 +83,7 @@ func decide(v *state.View, from, to topology.End, port uint32) *adminv1.ClientDe
 		d.Loss = 0
 	case obstacle.Kind == topology.KindIngress:
 	case isLocal:
-		d.Reason = obstacle.Reason()
+		d.Reason = obstacle.String()
 	default:
 		d.Reason = "the " + obstacle.Kind + " stop it; `postern vpc why` shows the details"
 	}

@@ -58,6 +58,7 @@ func previewAuthorizer(e *Edge, q *request, r *http.Request) verdict {
 		}
 		if _, some := q.snapshot.Outages().OfFunction(plan.Function).Failing(authorizer.Timeout); some != nil {
 			q.probe.partial = describePartial(some) + " that need a call of the authorizer"
+			q.probe.noteFault(some.GetFault())
 		}
 		q.probe.authorizerFunction = plan.Function
 		q.policies.Identity = policy.Verdict{Attached: true, Decision: policy.Decision{Effect: policy.Allow, Statement: -1}}
@@ -74,6 +75,7 @@ func (q *request) predictAuthorizerFailure(r *http.Request) string {
 		return err.Error()
 	}
 	if all, _ := function.Outages.OfFunction(arn).Failing(authorizer.Timeout); all != nil {
+		q.probe.noteFault(all.GetFault())
 		return fmt.Sprintf("the fault %q is in force", all.GetFault())
 	}
 	return q.probe.failingAuthorizers[arn]

@@ -12,7 +12,7 @@ import (
 	"github.com/posternhq/postern/dataplane/spool"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/requestclass"
-	"github.com/posternhq/postern/internal/vpc/hopkind"
+	hopv1 "github.com/posternhq/postern/proto/postern/hop/v1"
 )
 
 // callIntegration calls the method's integration, which writes the response. If the call fails before a response is
@@ -92,10 +92,12 @@ func previewIntegration(e *Edge, q *request, r *http.Request) verdict {
 	switch {
 	case dependsOnMissing:
 		p.unchecked = "the result of the integration's mappings depends on " + missing
+		if err == nil && q.out.status >= http.StatusInternalServerError {
+			err = errors.New("the response is a server error")
+		}
 		if err != nil {
-			p.unchecked = hopkind.MappingsFail + missing + ": " + err.Error()
-		} else if q.out.status >= http.StatusInternalServerError {
-			p.unchecked = hopkind.MappingsFail + missing + ": the response is a server error"
+			p.reason = hopv1.Reason_REASON_MAPPINGS_FAIL
+			p.unchecked = "the integration's mappings fail without " + missing + ": " + err.Error()
 		}
 		// Discard the status that the mappings have produced without that input.
 		q.out.wrote = false

@@ -86,6 +86,7 @@ func (q *request) injectResponse(effect outage.Effect) verdict {
 	}
 	q.injectedStatus = effect.Status
 	q.reason = fmt.Sprintf("the fault %q is in force", effect.Fault)
+	q.probe.noteStoppingFault(effect.Fault)
 	return injectedByOutage
 }
 
@@ -95,6 +96,7 @@ func (q *request) previewOutages(find outageFinder) verdict {
 	for _, o := range failing {
 		if o.GetShare() < 1 {
 			q.probe.partial = describePartial(o)
+			q.probe.noteFault(o.GetFault())
 		}
 	}
 	return q.injectResponse(failing.Where(func(o *outagev1.Outage) bool { return o.GetShare() >= 1 }).Draw(nil))
@@ -106,16 +108,20 @@ func (q *request) previewFunctionOutages() verdict {
 	switch all, some := outages.Failing(q.method.Integration.Timeout); {
 	case all.GetDelayNanos() > 0:
 		q.reason = describeDelay(all) + " beyond the integration's timeout"
+		q.probe.noteStoppingFault(all.GetFault())
 		return backendTimeout
 	case some != nil:
 		q.probe.partial = describePartial(some)
+		q.probe.noteFault(some.GetFault())
 	}
 	for _, o := range outages {
 		if o.GetDelayNanos() > 0 {
 			q.probe.unchecked = describeDelay(o)
+			q.probe.noteFault(o.GetFault())
 		}
 		if o.GetStatus() != 0 && q.method.Integration.Type != mapping.AWSProxy {
 			q.probe.unchecked = fmt.Sprintf("the fault %q makes the function fail, so an integration response decides", o.GetFault())
+			q.probe.noteFault(o.GetFault())
 			return allowed
 		}
 	}

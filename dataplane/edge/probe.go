@@ -19,6 +19,7 @@ import (
 	"github.com/posternhq/postern/internal/aws/tlspolicy"
 	"github.com/posternhq/postern/internal/headerlines"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
+	hopv1 "github.com/posternhq/postern/proto/postern/hop/v1"
 )
 
 // probe holds the state of a dry run. A dry run takes the same steps as a real request, but it calls no authorizer
@@ -43,6 +44,9 @@ type probe struct {
 	unchecked string
 	// partial is set by a step at which an outage fails some of the requests, and names the outage.
 	partial string
+	// reason and faults are set by a step, and state why it has its outcome.
+	reason hopv1.Reason
+	faults []string
 	// authorizerSkipped is set if the outcome depends on an authorizer.
 	authorizerSkipped bool
 	// authorizerCallInput is the ARN of the skipped authorizer's function, or "".
@@ -55,6 +59,20 @@ type probe struct {
 	cached bool
 }
 
+// noteFault records that an injected fault affects the current step.
+func (p *probe) noteFault(fault string) {
+	if !slices.Contains(p.faults, fault) {
+		p.faults = append(p.faults, fault)
+	}
+}
+
+// noteStoppingFault records the one fault that stops the request at the current step. p is nil for a real request.
+func (p *probe) noteStoppingFault(fault string) {
+	if p != nil {
+		p.faults = []string{fault}
+	}
+}
+
 // Probe reports how the edge would handle a request. It returns an error if the edge cannot tell, because it has no
 // configuration or the probe is malformed.
 func (e *Edge) Probe(m *edgev1.Probe) (*edgev1.ProbeResult, error) {
@@ -63,6 +81,7 @@ func (e *Edge) Probe(m *edgev1.Probe) (*edgev1.ProbeResult, error) {
 		return nil, err
 	}
 	result := probeTLSHandshake(q.snapshot.Table, m)
+	result.StatesReasons = true
 	if e.probeEndpointInterface(q, result); result.GetNotServed() || result.GetNoConnection() != "" {
 		result.Decision = &edgev1.Decision{Edge: e.cfg.ID, Version: q.snapshot.Index()}
 		result.RefusedAt = edgev1.ProbeStep_PROBE_STEP_API
@@ -111,12 +130,19 @@ func (e *Edge) dryRun(q *request, r *http.Request, result *edgev1.ProbeResult) v
 		v := allowed
 		q.probe.unchecked = ""
 		q.probe.partial = ""
+		q.probe.reason = hopv1.Reason_REASON_UNSPECIFIED
+		q.probe.faults = nil
 		if s.dryRun == nil {
 			q.probe.unchecked = "is decided only for real requests"
 		} else {
 			v = s.dryRun(e, q, r)
 		}
-		reported := &edgev1.StepResult{Name: s.kind, Outcome: edgev1.StepOutcome_STEP_OUTCOME_PASSES}
+		reported := &edgev1.StepResult{
+			Name:    s.kind,
+			Outcome: edgev1.StepOutcome_STEP_OUTCOME_PASSES,
+			Reason:  q.probe.reason,
+			Faults:  q.probe.faults,
+		}
 		if s.describe != nil {
 			subject, detail := s.describe(q)
 			reported.Subject = validUTF8(subject)

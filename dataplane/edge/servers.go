@@ -38,13 +38,18 @@ func (q *request) FindServer(host string, port uint16) (integration.Server, bool
 	// the load.
 	first := rand.IntN(len(near))
 	failure := fmt.Errorf("server %s in %s: %w on port %d", host, near[0].VPC, integration.ErrNotListening, port)
+	stoppingFault := ""
 	for i := range near {
 		s := near[(first+i)%len(near)]
 		if o := q.snapshot.OutagesOnPath(netip.Addr{}, s.VPC, s.Address).Total(); o != nil {
 			failure = fmt.Errorf("server %s in %s: %w because of the fault %q", host, s.VPC, integration.ErrNotListening, o.GetFault())
+			stoppingFault = o.GetFault()
 		} else if at, ok := s.At(port); ok {
 			return integration.Server{Name: host, At: at, From: s.From}, true, nil
 		}
+	}
+	if stoppingFault != "" {
+		q.probe.noteStoppingFault(stoppingFault)
 	}
 	return integration.Server{}, true, failure
 }

@@ -19,6 +19,16 @@ type Doubt struct {
 	IsGap bool
 	// NeedsCookies is true if the doubt concerns only clients that send cookies.
 	NeedsCookies bool
+	// Backend is set if the doubt concerns only the requests that lead to a certain backend.
+	Backend Backend
+}
+
+// Backend identifies what some methods of a stage call. At most one field is set.
+type Backend struct {
+	// Function is the name of a Lambda function.
+	Function string
+	// ServersOf is the ID of an API, and stands for all HTTP servers that the API calls.
+	ServersOf string
 }
 
 // AlarmWithoutData names the doubt about a health check that follows a metric of which Postern has no data.
@@ -65,7 +75,7 @@ func doubtsOfGap(f Finding, r *statev1.Record) []Doubt {
 		// The record never fails over, here as on AWS.
 		return nil
 	case len(f.uses) == 0:
-		return []Doubt{{Name: string(f.Kind), Text: f.Message, IsGap: true}}
+		return []Doubt{{Name: string(f.Kind), Text: f.Message, IsGap: true, Backend: f.backend}}
 	}
 	var doubts []Doubt
 	for _, use := range f.uses {

@@ -52,14 +52,19 @@ func (s *served) backendGaps(in *apigatewayv1.Integration) {
 		if len(s.destination(in).Addresses) > 0 {
 			s.add(mark.BackendAddress, "", "API %s calls a load balancer at an address from a setting, so no listener, target group or "+
 				"security group of that load balancer is checked.", s.api.ID)
+			s.limitLastTo(Backend{ServersOf: s.api.ID})
 		}
 	default:
 		if u, err := url.Parse(uri); err == nil && isLocalHost(u.Hostname()) {
 			s.add(mark.BackendAddress, "", "API %s calls %s without a VPC link. On AWS, such an integration reaches only public addresses.",
 				s.api.ID, u.Hostname())
+			s.limitLastTo(Backend{ServersOf: s.api.ID})
 		}
 	}
 }
+
+// limitLastTo records that the latest gap concerns only one backend.
+func (s *served) limitLastTo(b Backend) { s.found[len(s.found)-1].backend = b }
 
 // bucketGaps reports the bucket of an S3 integration if Postern does not have it in the region of the URI.
 func (s *served) bucketGaps(in *apigatewayv1.Integration, called mapping.Service, target string) {
@@ -110,6 +115,7 @@ func (s *served) functionGaps(uri string) {
 	if s.access.View.Get(key) == nil {
 		s.add(mark.OwnFunction, "", "API %s calls the function %s, which is not deployed in Postern. If you run it yourself, "+
 			"its invoke permission, role and network are not checked.", s.api.ID, key.ID)
+		s.limitLastTo(Backend{Function: key.ID})
 	}
 }
 

@@ -31,6 +31,8 @@ type Finding struct {
 	Message string
 	// uses lists the settings of a gap of the kind no-effect.
 	uses []mark.Use
+	// backend is set if a gap concerns only the requests that lead to one backend.
+	backend Backend
 }
 
 // Concerns reports whether the finding involves the object with this ID.

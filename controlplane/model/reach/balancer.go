@@ -139,7 +139,7 @@ func (b *Balancer) listen(leg Leg, address string, port int32) Leg {
 	if !leg.Passes() {
 		return leg
 	}
-	hop := Hop{Kind: KindListener, Subject: b.Name()}
+	hop := Hop{Kind: KindListener, Subject: b.Name(), Port: port}
 	if l := balancing.ListenerOn(b.LoadBalancer, port); l != nil {
 		hop.Passes = true
 		hop.Detail = fmt.Sprintf("%s on port %d", l.GetListener().GetProtocol(), port)

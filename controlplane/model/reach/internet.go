@@ -19,6 +19,8 @@ func ToInternet(v *state.View, from Interface, to netip.Addr, port int32) []Hop 
 	way := Hop{Kind: KindRoute, Subject: from.table.GetRouteTableId(), Passes: true}
 	if r, prefix := choose(v, from, cmp.Or(to, anyPublicAddress)); r != nil && r.GetState() == active {
 		way.Detail = prefix.String() + " → " + Target(r)
+		way.CIDR = prefix.String()
+		way.LeadsTo = Target(r)
 	} else {
 		way.Ignored = true
 		way.Detail = "the table of " + from.subnet + " has no route to the internet, which stops the connection on AWS; Postern needs none"

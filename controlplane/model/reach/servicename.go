@@ -25,8 +25,8 @@ func (w *Way) lookUp(from Interface, name string) {
 	w.Rule = rule.GetKey().GetId()
 	if stop := outageOfRule(w.view, rule); stop != nil {
 		w.Hops = nil
-		w.add(Hop{Kind: topology.KindOutage, Subject: name, Detail: `does not resolve, because the fault "` + stop.GetFault() +
-			`" stops the queries of the Resolver rule ` + w.Rule})
+		detail := `does not resolve, because the fault "` + stop.GetFault() + `" stops the queries of the Resolver rule ` + w.Rule
+		w.add(Hop{Kind: topology.KindOutage, Subject: name, Detail: detail, Faults: []string{stop.GetFault()}})
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	"github.com/posternhq/postern/internal/vpc/topology"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
+	hopv1 "github.com/posternhq/postern/proto/postern/hop/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -97,9 +98,10 @@ func arrive(v *state.View, leg Leg, port int32) Leg {
 	if b := BalancerAt(v, leg.To); b != nil {
 		return b.listen(leg, address, port)
 	}
-	hop := Hop{Kind: KindTarget, Subject: address + ":" + strconv.Itoa(int(port))}
-	leg.Socket, hop.Detail = Listening(v, leg.To, port)
-	hop.Passes = leg.Socket != nil
+	socket, hop := Listening(v, leg.To, port)
+	hop.Kind = KindTarget
+	hop.Subject = address + ":" + strconv.Itoa(int(port))
+	leg.Socket = socket
 	// Only a running host refuses the connections to its other ports.
 	leg.Refused = leg.Socket == nil && apiEndpointOf(v, leg.To.id) == "" && !IsStopped(v, leg.To.instance)
 	leg.Hops = append(leg.Hops, hop)
@@ -147,34 +149,35 @@ const NoService = "no server provides"
 // NoProgram begins the description of an instance at which the user has started no program.
 const NoProgram = "no program listens at the instance"
 
-// Listening returns the socket on this host that accepts the connections to a port of a network interface, and describes
-// its owner. If nothing listens there, the socket is nil and the description gives the reason.
-func Listening(v *state.View, at Interface, port int32) (socket *edgev1.Socket, description string) {
+// Listening returns the socket on this host that accepts the connections to a port of a network interface, and a hop
+// without a kind that describes its owner. If nothing listens there, the socket is nil and the hop says why.
+func Listening(v *state.View, at Interface, port int32) (*edgev1.Socket, Hop) {
 	switch endpoint := apiEndpointOf(v, at.id); {
 	case endpoint != "" && port == httpsPort:
-		return &edgev1.Socket{Address: at.Bind().String()}, "the endpoint " + endpoint
+		return &edgev1.Socket{Address: at.Bind().String()}, Hop{Passes: true, LeadsTo: endpoint, Detail: "the endpoint " + endpoint}
 	case endpoint != "":
-		return nil, fmt.Sprintf("the endpoint %s answers only on port %d", endpoint, httpsPort)
+		return nil, Hop{LeadsTo: endpoint, Detail: fmt.Sprintf("the endpoint %s answers only on port %d", endpoint, httpsPort)}
 	case IsStopped(v, at.instance):
-		return nil, "the instance " + at.instance + " is not running"
+		return nil, Hop{Detail: "the instance " + at.instance + " is not running"}
 	case isAsIs(v):
-		return &edgev1.Socket{Address: at.address.String(), Port: uint32(port)}, realHost
+		return &edgev1.Socket{Address: at.address.String(), Port: uint32(port)}, Hop{Passes: true, Detail: realHost}
 	}
-	description = at.id + " belongs neither to an endpoint for execute-api nor to a running server"
+	hop := Hop{Detail: at.id + " belongs neither to an endpoint for execute-api nor to a running server"}
 	if at.instance != "" {
-		description = fmt.Sprintf("%s: start one with `postern vpc exec %s -- PROGRAM`", NoProgram, at.instance)
+		hop.Reason = hopv1.Reason_REASON_NO_PROGRAM
+		hop.Detail = "no program listens at the instance: start one with `postern vpc exec " + at.instance + " -- PROGRAM`"
 	}
 	k := at.VPC()
 	for r := range v.List(statev1.Type_TYPE_SERVER, k.GetAccount(), k.GetRegion(), k.GetId()+"/"+at.id) {
-		description = "the server " + cmp.Or(r.GetServer().GetName(), r.GetServer().GetInstanceId())
+		server := "the server " + cmp.Or(r.GetServer().GetName(), r.GetServer().GetInstanceId())
 		for _, p := range r.GetServer().GetPorts() {
 			if bind, err := netip.ParseAddrPort(p.GetBind()); err == nil && p.GetPort() == uint32(port) {
-				return &edgev1.Socket{Address: bind.Addr().String(), Port: uint32(bind.Port())}, description
+				return &edgev1.Socket{Address: bind.Addr().String(), Port: uint32(bind.Port())}, Hop{Passes: true, Detail: server}
 			}
 		}
-		description += " does not listen on this port"
+		hop = Hop{Detail: server + " does not listen on this port"}
 	}
-	return nil, description
+	return nil, hop
 }
 
 // IsStopped reports whether an instance is not running. It returns false for an empty ID.

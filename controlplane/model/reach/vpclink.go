@@ -79,6 +79,7 @@ func (b *Balancer) FromLink(link *statev1.Record, port int32) []Leg {
 	default:
 		first.Passes = true
 		first.Detail = "leads to the load balancer " + b.Name()
+		first.LeadsTo = b.Name()
 	}
 	if !first.Passes {
 		return []Leg{{Hops: []Hop{first}, Refused: true}}

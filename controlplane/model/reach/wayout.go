@@ -100,8 +100,8 @@ func (w *Way) add(hops ...Hop) bool {
 			continue
 		}
 		hop.Partial = false
-		hop.Detail, _, _ = strings.Cut(hop.Detail, ", which stops the connection on AWS")
-		w.Failure = strings.TrimSpace(hop.Kind+" "+hop.Subject) + ": " + hop.Detail
+		hop.Detail = hop.StrictDetail()
+		w.Failure = hop.String()
 		if hop.GatewayOwner != "" && hop.GatewayOwner != w.account {
 			w.Failure = hop.Kind + " in account " + hop.GatewayOwner
 		}
@@ -172,6 +172,10 @@ func (w *Way) toAddress(from Interface, to netip.Addr, port int32) {
 func (w *Way) route(from Interface, to netip.Addr) (*ec2v1.Route, bool) {
 	hop := Hop{Kind: KindRoute, Subject: from.table.GetRouteTableId()}
 	route, prefix := choose(w.view, from, to)
+	if route != nil {
+		hop.CIDR = prefix.String()
+		hop.LeadsTo = Target(route)
+	}
 	switch {
 	case route == nil && from.function:
 		hop.Detail = "the table of " + from.subnet + " has no route to the internet: add a route to a NAT gateway" + w.hint

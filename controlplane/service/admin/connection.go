@@ -73,7 +73,7 @@ func (a *server) newTrace(ctx context.Context, v *state.View, req *adminv1.Expla
 		view:        v,
 		caller:      service.CallerOf(ctx),
 		req:         req,
-		response:    &adminv1.ExplainConnectionResponse{},
+		response:    &adminv1.ExplainConnectionResponse{StatesReasons: true},
 		edges:       &edgeSurvey{results: map[string][]*edgev1.ProbeResult{}, faults: map[string][]string{}},
 		passed:      map[state.Key]*statev1.Record{},
 		callsServer: map[string]bool{},
@@ -194,8 +194,13 @@ func (t *trace) causes() cause.Finder {
 
 // addUnchecked adds a hop that could not be decided. The path counts as reached so far.
 func addUnchecked(path *adminv1.ConnectionPath, kind, subject, detail string) {
-	path.Reached = true
-	path.Hops = append(path.Hops, &adminv1.Hop{Kind: kind, Subject: subject, Passes: true, Unchecked: true, Detail: detail})
+	addUncheckedHop(path, reach.Hop{Kind: kind, Subject: subject, Detail: detail})
+}
+
+func addUncheckedHop(path *adminv1.ConnectionPath, hop reach.Hop) {
+	hop.Passes = true
+	addHops(path, hop)
+	path.Hops[len(path.Hops)-1].Unchecked = true
 }
 
 func addHops(path *adminv1.ConnectionPath, hops ...reach.Hop) {
@@ -209,6 +214,11 @@ func addHops(path *adminv1.ConnectionPath, hops ...reach.Hop) {
 			Ignored: h.Ignored,
 			Partial: h.Partial,
 			Detail:  h.Detail,
+			Reason:  h.Reason,
+			Faults:  h.Faults,
+			Port:    h.Port,
+			LeadsTo: h.LeadsTo,
+			Cidr:    h.CIDR,
 		})
 	}
 }

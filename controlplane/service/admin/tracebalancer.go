@@ -15,6 +15,7 @@ import (
 	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	elbv2v1 "github.com/posternhq/postern/proto/postern/elbv2/v1"
+	hopv1 "github.com/posternhq/postern/proto/postern/hop/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -154,22 +155,25 @@ func (f *forwarding) chooseRule(p *adminv1.ConnectionPath, l *statev1.Listener) 
 		f.rewritten, err = rule.Transform(request)
 		if err != nil {
 			p.Status = statusInternal
-			addHops(p, reach.Hop{Kind: hop.Kind, Subject: hop.Subject, Detail: reach.RewriteFails + err.Error()})
+			addHops(p, reach.Hop{Kind: hop.Kind, Subject: hop.Subject, Reason: hopv1.Reason_REASON_REWRITE_FAILS, Detail: "500: " + err.Error()})
 			return nil, nil
 		}
-		hop.Detail = describeForward(f.rewritten)
+		hop.Reason, hop.Detail = describeForward(f.rewritten)
 	case loadbalancer.Redirect:
 		p.Status = uint32(loadbalancer.Status(action))
-		hop.Detail = "answers with a redirect" + reach.NoTarget
+		hop.Detail = "answers with a redirect, and calls no target"
+		hop.Reason = hopv1.Reason_REASON_RULE_RESPONDS
 		if f.target.url != nil && rules.RedirectsInLoop(l.GetListener(), *request) {
 			hop.Passes = false
 			hop.Detail = "redirects the request to this same listener in an endless loop"
+			hop.Reason = hopv1.Reason_REASON_UNSPECIFIED
 		}
 	default:
 		p.Status = uint32(loadbalancer.Status(action))
 		status := action.GetFixedResponseConfig().GetStatusCode()
 		hop.Passes = strings.HasPrefix(status, "2")
-		hop.Detail = "answers with the fixed status " + status + reach.NoTarget
+		hop.Detail = "answers with the fixed status " + status + ", and calls no target"
+		hop.Reason = hopv1.Reason_REASON_RULE_RESPONDS
 	}
 	upperCase := *request
 	upperCase.Method = strings.ToUpper(request.Method)
@@ -180,8 +184,8 @@ func (f *forwarding) chooseRule(p *adminv1.ConnectionPath, l *statev1.Listener) 
 	return action, nil
 }
 
-// describeForward returns the detail of a rule that forwards a request.
-func describeForward(rewritten loadbalancer.Rewritten) string {
+// describeForward returns the reason and the detail of a rule that forwards a request.
+func describeForward(rewritten loadbalancer.Rewritten) (hopv1.Reason, string) {
 	var parts []string
 	if rewritten.Host != "" {
 		parts = append(parts, " the Host header "+rewritten.Host)
@@ -190,9 +194,9 @@ func describeForward(rewritten loadbalancer.Rewritten) string {
 		parts = append(parts, " the URL "+rewritten.URL.RequestURI())
 	}
 	if parts == nil {
-		return reach.Forwarded
+		return hopv1.Reason_REASON_FORWARDED, "forwards the request"
 	}
-	return reach.Rewrites + strings.Join(parts, " and")
+	return hopv1.Reason_REASON_REWRITTEN, "forwards the request with" + strings.Join(parts, " and")
 }
 
 // balancerRequest returns the request as a load balancer receives it from source.

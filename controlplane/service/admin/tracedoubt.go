@@ -17,6 +17,7 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
+	hopv1 "github.com/posternhq/postern/proto/postern/hop/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -170,7 +171,7 @@ func (t *trace) addDoubts() {
 			if hop.GetIgnored() {
 				doubts = append(doubts, doubtOfHop(hop))
 			}
-			if strings.HasPrefix(hop.GetDetail(), hopkind.MappingsFail) {
+			if hop.GetReason() == hopv1.Reason_REASON_MAPPINGS_FAIL {
 				doubts = append(doubts, leniency.Doubt{
 					Name:  "integration-unchecked",
 					Text:  "The backend and its permissions were not checked, because " + hop.GetDetail() + ".",
@@ -191,8 +192,7 @@ func (t *trace) addDoubts() {
 
 // concernsUncalledFunction reports whether a doubt is about a function that only other methods of the stage call.
 func (t *trace) concernsUncalledFunction(d leniency.Doubt) bool {
-	isNamed := func(function string) bool { return strings.Contains(d.Text, " function "+function+",") }
-	return d.Name == string(mark.OwnFunction) && !slices.ContainsFunc(t.calledFunctions, isNamed)
+	return d.Backend.Function != "" && !slices.Contains(t.calledFunctions, d.Backend.Function)
 }
 
 // noteBackend notes whether the request may make an API call a server, and not a mock, a function or an AWS service.
@@ -207,12 +207,8 @@ func (t *trace) noteBackend(api string, run *dryRun) {
 
 // concernsUncalledServer reports whether a doubt is about a server that only other methods of the stage call.
 func (t *trace) concernsUncalledServer(d leniency.Doubt) bool {
-	for api, calls := range t.callsServer {
-		if !calls && d.Name == string(mark.BackendAddress) && strings.HasPrefix(d.Text, "API "+api+" calls ") {
-			return true
-		}
-	}
-	return false
+	calls, isOnPath := t.callsServer[d.Backend.ServersOf]
+	return isOnPath && !calls
 }
 
 // doubtOfHop describes a hop that passes although it would stop the request on AWS.
@@ -231,9 +227,9 @@ func rewritesSignedRequest(p *adminv1.ConnectionPath) bool {
 	for _, hop := range p.GetHops() {
 		switch hop.GetKind() {
 		case reach.KindRule:
-			isRewritten = isRewritten || strings.HasPrefix(hop.GetDetail(), reach.Rewrites)
+			isRewritten = isRewritten || hop.GetReason() == hopv1.Reason_REASON_REWRITTEN
 		case hopkind.Method:
-			if isRewritten && strings.Contains(hop.GetDetail(), "AWS_IAM") {
+			if isRewritten && hop.GetReason() == hopv1.Reason_REASON_REQUIRES_SIGNATURE {
 				return true
 			}
 			isRewritten = false

@@ -94,7 +94,7 @@ func TestDoubtAboutFirewallThatAStackLeftOut(t *testing.T) {
 }
 
 func TestMockHasNoDoubtAboutServers(t *testing.T) {
-	doubt := leniency.Doubt{Name: string(mark.BackendAddress), Text: "API a calls 127.0.0.1 without a VPC link."}
+	doubt := leniency.Doubt{Name: string(mark.BackendAddress), Backend: leniency.Backend{ServersOf: "a"}}
 	steps := []*edgev1.StepResult{{Name: hopkind.Integration, Outcome: edgev1.StepOutcome_STEP_OUTCOME_PASSES}}
 	for name, test := range map[string]struct {
 		run     dryRun

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/posternhq/postern/internal/vpc/olderhop"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
@@ -74,7 +75,7 @@ func (t *trace) dryRunsAsClient(probe *edgev1.Probe) ([]*dryRun, error) {
 		if err != nil {
 			return nil, err
 		}
-		if t.client.role == "" || !needsSignature(results) {
+		if t.client.role == "" || !slices.ContainsFunc(results, needsSignature) {
 			return t.outcomes(probe)
 		}
 		signer = t.client.role
@@ -108,14 +109,7 @@ func (t *trace) outcomes(probe *edgev1.Probe) ([]*dryRun, error) {
 
 func (t *trace) hidesBackend(run *dryRun) bool { return !t.maySeeBackend(run) }
 
-func needsSignature(results []*edgev1.ProbeResult) bool {
-	for _, r := range results {
-		if r.GetAuthorization() == "AWS_IAM" {
-			return true
-		}
-	}
-	return false
-}
+func needsSignature(r *edgev1.ProbeResult) bool { return r.GetAuthorization() == "AWS_IAM" }
 
 // groupResults combines the results of the edges that agree, and omits the edges that do not serve the address.
 func groupResults(probe *edgev1.Probe, results []*edgev1.ProbeResult) []*dryRun {
@@ -205,6 +199,11 @@ func probeResults(asked *Asked) (results []*edgev1.ProbeResult, versions map[str
 		result := reply.GetAnswer().GetProbe()
 		if _, seen := versions[reply.GetCarrier()]; result != nil && !seen {
 			versions[reply.GetCarrier()] = result.GetDecision().GetVersion()
+			if !result.GetStatesReasons() {
+				// Concurrent traces can share a reply.
+				result = proto.CloneOf(result)
+				olderhop.CompleteProbe(result)
+			}
 			results = append(results, result)
 		}
 	}

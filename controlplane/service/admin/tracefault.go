@@ -50,10 +50,11 @@ func (all faultsByProcess) harms() (least, worst fault.Harm) {
 
 // hop returns the hop at which the faults do a harm.
 func (all faultsByProcess) hop(harm fault.Harm) *adminv1.Hop {
-	var processes, texts []string
+	var processes, faults, texts []string
 	for _, process := range slices.Sorted(maps.Keys(all)) {
 		for _, f := range all[process] {
 			processes = appendNew(processes, process)
+			faults = appendNew(faults, f.String())
 			texts = appendNew(texts, strconv.Quote(f.String()))
 		}
 	}
@@ -63,6 +64,7 @@ func (all faultsByProcess) hop(harm fault.Harm) *adminv1.Hop {
 		Passes:    harm != fault.FailsAll,
 		Partial:   harm == fault.FailsSome,
 		Unchecked: harm == fault.MayFail,
+		Faults:    faults,
 		Detail:    fmt.Sprintf("the fault %s is in force", texts[0]),
 	}
 	if len(texts) > 1 {

@@ -119,8 +119,7 @@ func (f forwarding) selectable(node loadbalancer.Node, group *statev1.Record, re
 	members := balancing.Members(f.view, f.balancer.LoadBalancer, group)
 	flapping := map[balancing.Member]bool{}
 	for _, m := range members {
-		port := balancing.CheckPort(group.GetTargetGroup().GetGroup(), m.Target)
-		flapping[m] = f.balancer.Target(f.balancer.Nodes[f.nodeIn(m.Zone)], m.Address, port).Path().GetLoss() > 0
+		flapping[m] = f.checkLeg(group, m).Path().GetLoss() > 0
 	}
 	if len(reports) == 0 {
 		reports = []*edgev1.HealthReport{{}}
@@ -139,6 +138,26 @@ func (f forwarding) selectable(node loadbalancer.Node, group *statev1.Record, re
 		}
 	}
 	return slices.DeleteFunc(members, func(m balancing.Member) bool { return !selected[m] })
+}
+
+// checkLeg returns the connection of a member's health checks.
+func (f forwarding) checkLeg(group *statev1.Record, m balancing.Member) reach.Leg {
+	port := balancing.CheckPort(group.GetTargetGroup().GetGroup(), m.Target)
+	return f.balancer.Target(f.balancer.Nodes[f.nodeIn(m.Zone)], m.Address, port)
+}
+
+// faultsOfChecks returns the faults that the health checks of the matching members meet.
+func (f forwarding) faultsOfChecks(group *statev1.Record, matches func(balancing.Member) bool) (faults []string) {
+	for _, m := range balancing.Members(f.view, f.balancer.LoadBalancer, group) {
+		if !matches(m) {
+			continue
+		}
+		for _, hop := range f.checkLeg(group, m).Hops {
+			faults = append(faults, hop.Faults...)
+		}
+	}
+	slices.Sort(faults)
+	return slices.Compact(faults)
 }
 
 // healthHop describes the health of a group's targets. The hop does not pass if no member is selected.
@@ -163,11 +182,13 @@ func (f forwarding) healthHop(
 	case !hop.Passes && slices.ContainsFunc(balancing.Members(f.view, f.balancer.LoadBalancer, group), isLocal):
 		hop.Detail = "the group has no healthy target in the zone " + node.Zone +
 			", and cross-zone load balancing is off, so this address fails and leaves the DNS name: " + reason
+		hop.Faults = f.faultsOfChecks(group, isLocal)
 	case !hop.Passes:
 		hop.Detail = "the group has no target in the zone " + node.Zone +
 			", and cross-zone load balancing is off: register a target there, or set " + loadbalancer.CrossZone + " to true"
 	case states[loadbalancer.Healthy] == 0:
 		hop.Detail = "no target is healthy, so all targets get traffic: " + reason
+		hop.Faults = f.faultsOfChecks(group, func(balancing.Member) bool { return true })
 	default:
 		hop.Detail = fmt.Sprintf("%d of %d targets are healthy", states[loadbalancer.Healthy], len(targets))
 	}

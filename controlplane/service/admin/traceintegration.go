@@ -21,6 +21,7 @@ import (
 	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
+	hopv1 "github.com/posternhq/postern/proto/postern/hop/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
@@ -36,7 +37,8 @@ func (t *trace) followBackend(p *adminv1.ConnectionPath, run *dryRun) error {
 	switch {
 	case backend == nil:
 		if p.GetStatus() >= firstErrorStatus {
-			addHops(p, reach.Hop{Kind: hopkind.Response, Detail: fmt.Sprintf("%d: the API responds with an error status", p.GetStatus())})
+			detail := fmt.Sprintf("%d: the API responds with an error status", p.GetStatus())
+			addHops(p, reach.Hop{Kind: hopkind.Response, Reason: hopv1.Reason_REASON_ERROR_STATUS, Detail: detail})
 		}
 		return nil
 	case api == nil || !t.admin.mayUse(t.caller, api):
@@ -89,13 +91,26 @@ func (t *trace) mapStatus(p *adminv1.ConnectionPath, run *dryRun, failure edgev1
 	case !p.GetReached():
 		if last := p.GetHops()[len(p.GetHops())-1]; fromBackend != 0 && p.GetStatus() != 0 && p.GetStatus() != fromBackend {
 			last.Detail += " (" + mapped + ")"
+			if last.GetKind() == hopkind.Response {
+				last.Reason = hopv1.Reason_REASON_STATUS_REMAPPED
+			}
 		}
 	case p.GetStatus() == 0:
 		addUnchecked(p, hopkind.Response, "", "the integration's response depends on the backend's body")
 	case result.GetRefusedAt() != edgev1.ProbeStep_PROBE_STEP_UNSPECIFIED:
-		addHops(p, reach.Hop{Kind: hopkind.Response, Detail: refusalDetail(result)})
+		addHops(p, reach.Hop{
+			Kind:   hopkind.Response,
+			Reason: hopv1.Reason_REASON_RESPONSE_FAILS,
+			Faults: stoppingFaults(result),
+			Detail: refusalDetail(result),
+		})
 	case p.GetStatus() != fromBackend:
-		addHops(p, reach.Hop{Kind: hopkind.Response, Passes: p.GetStatus() < firstErrorStatus, Detail: mapped})
+		addHops(p, reach.Hop{
+			Kind:   hopkind.Response,
+			Passes: p.GetStatus() < firstErrorStatus,
+			Reason: hopv1.Reason_REASON_STATUS_REMAPPED,
+			Detail: mapped,
+		})
 	}
 	return nil
 }
@@ -131,6 +146,12 @@ func (t *trace) addServiceCall(p *adminv1.ConnectionPath, api *statev1.Key, back
 	case err != nil:
 		hop.Kind = hopkind.Integration
 		hop.Detail = status.Convert(err).Message()
+		for _, attached := range status.Convert(err).Details() {
+			if stated, ok := attached.(*adminv1.Hop); ok {
+				hop.Reason = stated.GetReason()
+				hop.Faults = stated.GetFaults()
+			}
+		}
 		addHops(p, hop)
 	case backend.GetIncomplete():
 		addUnchecked(p, hop.Kind, hop.Subject, "whether the policies allow the call depends on data that a dry run lacks, such as the body")
@@ -138,7 +159,8 @@ func (t *trace) addServiceCall(p *adminv1.ConnectionPath, api *statev1.Key, back
 	case refusal != nil:
 		hop.Detail = fmt.Sprintf("%s responds with %d: %s", backend.GetService(), refusal.GetStatus(), strings.TrimSpace(string(refusal.GetBody())))
 		if hidesMissingObject(call, refusal.GetBody()) {
-			hop.Detail = reach.NoObject + ", so " + hop.Detail
+			hop.Reason = hopv1.Reason_REASON_NO_OBJECT
+			hop.Detail = "the object does not exist, so " + hop.Detail
 		}
 		addHops(p, hop)
 		p.Status = uint32(refusal.GetStatus())

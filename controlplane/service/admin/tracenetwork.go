@@ -12,6 +12,7 @@ import (
 	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
+	hopv1 "github.com/posternhq/postern/proto/postern/hop/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -27,6 +28,8 @@ func (t *trace) followAddress(p *adminv1.ConnectionPath, address netip.Addr, res
 			resolved.Detail += ", the public address of a load balancer"
 		case endpoint != nil:
 			resolved.Detail += " of " + endpoint.GetVpcEndpointId()
+			resolved.Reason = hopv1.Reason_REASON_RESOLVES_TO_ENDPOINT
+			resolved.LeadsTo = endpoint.GetVpcEndpointId()
 		case !inVPC:
 			resolved.Detail += ", " + t.describeUnassigned(address)
 		}
@@ -115,8 +118,9 @@ func (t *trace) followServer(p *adminv1.ConnectionPath, to reach.Interface) {
 	if t.target.url == nil {
 		return
 	}
-	socket, description := reach.Listening(t.view, to, t.target.port)
-	hop := reach.Hop{Kind: hopkind.Port, Subject: strconv.Itoa(int(t.target.port)), Passes: socket != nil, Detail: description}
+	_, hop := reach.Listening(t.view, to, t.target.port)
+	hop.Kind = hopkind.Port
+	hop.Subject = strconv.Itoa(int(t.target.port))
 	addHops(p, t.withheld(to, []reach.Hop{hop})...)
 	p.ConnectionFails = !hop.Passes
 	if hop.Passes {

@@ -60,6 +60,7 @@ func (t *trace) stopAtFailingFunction(p *adminv1.ConnectionPath, arn string) boo
 	if all.GetStatus() == 0 || !p.GetReached() {
 		return false
 	}
-	addHops(p, reach.Hop{Kind: hopkind.Outage, Detail: fmt.Sprintf("the fault %q fails every call of the function", all.GetFault())})
+	detail := fmt.Sprintf("the fault %q fails every call of the function", all.GetFault())
+	addHops(p, reach.Hop{Kind: hopkind.Outage, Faults: []string{all.GetFault()}, Detail: detail})
 	return true
 }

@@ -17,6 +17,7 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
+	hopv1 "github.com/posternhq/postern/proto/postern/hop/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -74,7 +75,7 @@ func (t *trace) followRequest(p *adminv1.ConnectionPath, at arrival) error {
 // followDryRun adds to p the hops of one outcome at the edges, and the hops behind the API.
 func (t *trace) followDryRun(p *adminv1.ConnectionPath, run *dryRun) error {
 	if reason := run.result.GetNoConnection(); reason != "" {
-		addHops(p, reach.Hop{Kind: hopkind.Edge, Subject: run.probe.GetEndpoint(), Detail: reason})
+		addHops(p, reach.Hop{Kind: hopkind.Edge, Subject: run.probe.GetEndpoint(), Faults: stoppingFaults(run.result), Detail: reason})
 		p.ConnectionFails = t.balancers == 0 && t.verifier == nil
 		return nil
 	}
@@ -97,10 +98,7 @@ func (t *trace) followDryRun(p *adminv1.ConnectionPath, run *dryRun) error {
 	addTransportDoubts(p, run.probe.GetHeaders())
 	t.addDoubtAboutSource(p, run)
 	for _, step := range run.result.GetSteps() {
-		hop := reach.Hop{Kind: step.GetName(), Subject: step.GetSubject(), Detail: step.GetDetail()}
-		if hop.Kind == hopkind.Integration && !t.maySeeBackend(run) {
-			hop = reach.Hop{Kind: hop.Kind, Detail: "the API's account can see the details"}
-		}
+		hop := t.hopOfStep(step, run)
 		if step.GetPartial() {
 			hop.Passes = true
 			hop.Partial = true
@@ -115,10 +113,38 @@ func (t *trace) followDryRun(p *adminv1.ConnectionPath, run *dryRun) error {
 			t.addRefusal(p, hop, run)
 			return nil
 		default:
-			addUnchecked(p, hop.Kind, hop.Subject, hop.Detail)
+			addUncheckedHop(p, hop)
 		}
 	}
 	return t.followBackend(p, run)
+}
+
+// hopOfStep returns what the caller may see of a step, without its outcome.
+func (t *trace) hopOfStep(step *edgev1.StepResult, run *dryRun) reach.Hop {
+	if step.GetName() == hopkind.Integration && !t.maySeeBackend(run) {
+		return reach.Hop{Kind: hopkind.Integration, Detail: "the API's account can see the details"}
+	}
+	hop := reach.Hop{
+		Kind:    step.GetName(),
+		Subject: step.GetSubject(),
+		Detail:  step.GetDetail(),
+		Reason:  step.GetReason(),
+		Faults:  step.GetFaults(),
+	}
+	if hop.Kind == hopkind.Method && needsSignature(run.result) {
+		hop.Reason = hopv1.Reason_REASON_REQUIRES_SIGNATURE
+	}
+	return hop
+}
+
+// stoppingFaults returns the faults of the step that stops a dry run.
+func stoppingFaults(result *edgev1.ProbeResult) []string {
+	for _, step := range result.GetSteps() {
+		if step.GetOutcome() == edgev1.StepOutcome_STEP_OUTCOME_STOPS {
+			return step.GetFaults()
+		}
+	}
+	return nil
 }
 
 // addTransportDoubts adds an unchecked hop for each transport header among a request's headers.

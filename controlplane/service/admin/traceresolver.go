@@ -9,6 +9,7 @@ import (
 	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
+	hopv1 "github.com/posternhq/postern/proto/postern/hop/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -19,12 +20,21 @@ func (t *trace) unresolvedHop(o *dnsv1.Outcome) reach.Hop {
 			return lostLookup(t.target.host, link)
 		}
 	}
-	return reach.Hop{Kind: hopkind.Name, Subject: t.target.host, Detail: t.unresolved(o.GetResult())}
+	reason := reasonsOfRcodes[o.GetResult().GetRcode()]
+	return reach.Hop{Kind: hopkind.Name, Subject: t.target.host, Reason: reason, Detail: t.unresolved(o.GetResult())}
+}
+
+var reasonsOfRcodes = map[string]hopv1.Reason{
+	"NOERROR":  hopv1.Reason_REASON_NO_ADDRESS,
+	"NXDOMAIN": hopv1.Reason_REASON_NO_SUCH_NAME,
+	"REFUSED":  hopv1.Reason_REASON_NAME_NOT_SERVED,
+	"SERVFAIL": hopv1.Reason_REASON_LOOKUP_FAILS,
 }
 
 // lostLookup returns the hop of a name that an outage keeps from resolving.
 func lostLookup(name string, link *dnsv1.Link) reach.Hop {
-	return reach.Hop{Kind: hopkind.Outage, Subject: name, Detail: "does not resolve, because " + dnswords.Outage(link)}
+	detail := "does not resolve, because " + dnswords.Outage(link)
+	return reach.Hop{Kind: hopkind.Outage, Subject: name, Faults: []string{link.GetOutage()}, Detail: detail}
 }
 
 // followForwardings surveys the Resolver rules on the way of the target's name, and adds a stopped path for each name that
@@ -39,7 +49,7 @@ func (t *trace) followForwardings(explained *adminv1.ExplainNameResponse) (stopp
 			}
 			stopped = true
 			detail := "does not resolve, because no target of the Resolver rule " + f.GetRule() + " answers"
-			hop := reach.Hop{Kind: hopkind.Name, Subject: f.GetName(), Detail: detail}
+			hop := reach.Hop{Kind: hopkind.Name, Subject: f.GetName(), Reason: hopv1.Reason_REASON_LOOKUP_FAILS, Detail: detail}
 			if f.GetOutage() != "" {
 				hop = lostLookup(f.GetName(), &dnsv1.Link{Rule: f.GetRule(), Outage: f.GetOutage()})
 			}

@@ -95,7 +95,7 @@ func outcomeKey(p *adminv1.ConnectionPath) string {
 	key := fmt.Appendf(nil, "%s %d", p.GetAddress(), p.GetStatus())
 	for _, hop := range p.GetHops() {
 		if !hop.GetPasses() || hop.GetPartial() || hop.GetUnchecked() || hop.GetIgnored() {
-			key = fmt.Appendf(key, " %q %q %q %t", hop.GetKind(), hop.GetSubject(), hop.GetDetail(), hop.GetPasses())
+			key = fmt.Appendf(key, " %q", encoded(hop))
 		}
 	}
 	return string(key)

@@ -42,6 +42,3 @@ const (
 	// Response is the mapping of the backend's response to the client's response.
 	Response = "response"
 )
-
-// MappingsFail begins the detail of an unchecked Integration hop whose mappings fail without an input that a dry run lacks.
-const MappingsFail = "the integration's mappings fail without "

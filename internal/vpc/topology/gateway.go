@@ -79,7 +79,7 @@ func (c crossing) routeHop(kind string, to End) Hop {
 		detail := fmt.Sprintf("the attachment of %s is not associated with a route table of %s", c.source, c.gateway.GetId())
 		return Hop{Kind: kind, Subject: c.entry.GetId(), Detail: detail}
 	}
-	hop := Hop{Kind: kind, Subject: c.entry.GetTable(), GatewayOwner: c.gateway.GetAccount()}
+	hop := Hop{Kind: kind, Subject: c.entry.GetTable(), GatewayOwner: c.gateway.GetAccount(), CIDR: c.prefix}
 	switch {
 	case c.route == nil:
 		hop.Detail = fmt.Sprintf("the table has no route to %s: %s", to.Address,
@@ -94,6 +94,7 @@ func (c crossing) routeHop(kind string, to End) Hop {
 	case c.route.GetPeer() != "":
 		hop.Passes = true
 		hop.Detail += " leads to the peer " + c.route.GetPeer()
+		hop.LeadsTo = c.route.GetPeer()
 	case c.route.GetVpc() == to.VPC.GetId():
 		hop.Passes = true
 	default:

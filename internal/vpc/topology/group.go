@@ -15,6 +15,7 @@ func (n *Network) Egress(from, to End, port int32) Hop {
 	if len(from.Groups) == 0 {
 		hop.Detail = "the client has no security groups"
 	} else if rule := n.allowingRule(from, to, port, true); rule != nil {
+		hop.CIDR = rule.GetCidrIpv4() + rule.GetCidrIpv6()
 		hop.Detail = describeRule(rule)
 	} else {
 		hop.Passes = false
@@ -29,6 +30,7 @@ func (n *Network) Ingress(from, to End, port int32) Hop {
 	if len(to.Groups) == 0 && to.Kind == NetworkBalancer {
 		hop.Detail = "there are no security groups"
 	} else if rule := n.allowingRule(to, from, port, false); rule != nil {
+		hop.CIDR = rule.GetCidrIpv4() + rule.GetCidrIpv6()
 		hop.Detail = describeRule(rule)
 	} else {
 		hop.Passes = false

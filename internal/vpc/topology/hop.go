@@ -1,12 +1,14 @@
 package topology
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strings"
 
 	"github.com/posternhq/postern/internal/outage"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
+	hopv1 "github.com/posternhq/postern/proto/postern/hop/v1"
 	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
 )
 
@@ -38,9 +40,22 @@ type Hop struct {
 	// Partial is set, together with Passes, if the hop stops only some connections. Loss is then their share.
 	Partial bool
 	Loss    float64
-	Detail  string
+	// Detail describes the hop for people. Programs decide by the other fields.
+	Detail string
+	Reason hopv1.Reason
+	// Faults lists the injected faults to which the result is due.
+	Faults []string
+	// Port is the port of a listener.
+	Port int32
+	// LeadsTo identifies the next resource, such as a route's target.
+	LeadsTo string
+	// CIDR is the range of the matching route or security group rule.
+	CIDR string
 	// Degradation is set if the hop is an outage that lets connections pass, but affects their requests.
 	Degradation *outagev1.Outage
+
+	// strictDetail is the Detail that an ignored hop would have under --strict.
+	strictDetail string
 }
 
 // Stops reports whether the hops stop every connection.
@@ -60,8 +75,8 @@ func Obstacle(hops []Hop) Hop {
 	return Hop{}
 }
 
-// Reason returns the hop as one line.
-func (h Hop) Reason() string { return strings.TrimSpace(h.Kind+" "+h.Subject) + ": " + h.Detail }
+// String returns the hop as one line.
+func (h Hop) String() string { return strings.TrimSpace(h.Kind+" "+h.Subject) + ": " + h.Detail }
 
 // Path returns the outcome of hops in the form in which edges dial it. from and to are addresses on this host.
 func Path(hops []Hop, from string, to *edgev1.Socket) *edgev1.Path {
@@ -69,9 +84,9 @@ func Path(hops []Hop, from string, to *edgev1.Socket) *edgev1.Path {
 	case 0:
 		return &edgev1.Path{From: from, To: to, Degradations: Degradations(hops)}
 	case 1:
-		return &edgev1.Path{Failure: obstacle.Reason(), Down: obstacle.Kind == KindOutage}
+		return &edgev1.Path{Failure: obstacle.String(), Down: obstacle.Kind == KindOutage}
 	default:
-		return &edgev1.Path{From: from, To: to, Failure: obstacle.Reason(), Loss: obstacle.Loss, Degradations: Degradations(hops)}
+		return &edgev1.Path{From: from, To: to, Failure: obstacle.String(), Loss: obstacle.Loss, Degradations: Degradations(hops)}
 	}
 }
 
@@ -102,5 +117,18 @@ func (n *Network) Lenient(hop Hop) Hop {
 		return hop
 	}
 	detail := hop.Detail + ", which stops the connection on AWS; Postern enforces this only with --strict"
-	return Hop{Kind: hop.Kind, Subject: hop.Subject, Passes: true, Ignored: true, Detail: detail}
+	return Hop{
+		Kind:         hop.Kind,
+		Subject:      hop.Subject,
+		Passes:       true,
+		Ignored:      true,
+		Detail:       detail,
+		Reason:       hop.Reason,
+		LeadsTo:      hop.LeadsTo,
+		CIDR:         hop.CIDR,
+		strictDetail: hop.Detail,
+	}
 }
+
+// StrictDetail returns the detail without the remark that Lenient adds.
+func (h Hop) StrictDetail() string { return cmp.Or(h.strictDetail, h.Detail) }

@@ -70,12 +70,21 @@ func (n *Network) outageHops(from, to End) []Hop {
 			continue
 		}
 		failsRequests := o.GetDelayNanos() == 0
-		hops = append(hops, Hop{Kind: KindOutage, Passes: true, Partial: failsRequests, Detail: describeOutage(o), Degradation: o})
+		hops = append(hops, Hop{
+			Kind:        KindOutage,
+			Passes:      true,
+			Partial:     failsRequests,
+			Detail:      describeOutage(o),
+			Faults:      []string{o.GetFault()},
+			Degradation: o,
+		})
 	}
 	return hops
 }
 
-func stoppedBy(o *outagev1.Outage) Hop { return Hop{Kind: KindOutage, Detail: describeOutage(o)} }
+func stoppedBy(o *outagev1.Outage) Hop {
+	return Hop{Kind: KindOutage, Detail: describeOutage(o), Faults: []string{o.GetFault()}}
+}
 
 func describeOutage(o *outagev1.Outage) string {
 	return "the fault \"" + o.GetFault() + "\" is in force"

@@ -39,6 +39,8 @@ func (n *Network) routeHopsOneWay(routeKind, gatewayKind string, from, to End) [
 		return []Hop{hop}
 	}
 	hop.Detail = prefix.String() + " → " + RouteTarget(r)
+	hop.CIDR = prefix.String()
+	hop.LeadsTo = RouteTarget(r)
 	switch {
 	case r.GetState() != active:
 		hop.Detail += " is a blackhole" + n.whyBlackhole(from.VPC, r)
@@ -116,6 +118,8 @@ func internetRoute(from End) Hop {
 		if r.GetDestinationCidrBlock() == everywhere && strings.HasPrefix(r.GetGatewayId(), "igw-") && r.GetState() == active {
 			hop.Passes = true
 			hop.Detail = everywhere + " → " + r.GetGatewayId()
+			hop.CIDR = everywhere
+			hop.LeadsTo = r.GetGatewayId()
 			return hop
 		}
 	}
