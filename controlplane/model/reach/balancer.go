@@ -126,7 +126,7 @@ func (b *Balancer) Socket(address string, port int32) *edgev1.Socket {
 		}
 		// A balancer that is older than the setting as-is still has loopback addresses in its record.
 		isPrivate := slices.ContainsFunc(b.Nodes, func(n Interface) bool { return n.address.String() == address })
-		if s.GetBindAddress() == "" || isPrivate && isAsIs(b.view) {
+		if s.GetBindAddress() == "" || isPrivate && HasRealAddresses(b.view) {
 			return &edgev1.Socket{Address: address, Port: s.GetPort()}
 		}
 		return &edgev1.Socket{Address: s.GetBindAddress()}
@@ -174,4 +174,19 @@ func (b *Balancer) publicAddress(node Interface) string {
 		}
 	}
 	return ""
+}
+
+// PublicBalancer returns the load balancer that has a public address, and its interface with that address.
+func PublicBalancer(v *state.View, address netip.Addr) (*Balancer, Interface) {
+	for r := range v.All(statev1.Type_TYPE_LOAD_BALANCER) {
+		for i, eni := range r.GetLoadBalancer().GetInterfaces() {
+			if eni.GetPublicAddress() != address.String() {
+				continue
+			}
+			if b := BalancerOf(v, r); b != nil {
+				return b, b.Nodes[i]
+			}
+		}
+	}
+	return nil, Interface{}
 }

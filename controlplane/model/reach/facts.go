@@ -42,7 +42,7 @@ func VPCFacts(v *state.View, id string) *edgev1.VpcNetwork {
 		for _, p := range Ranges(vpc.GetVpc().GetVpc()) {
 			m.Cidrs = append(m.Cidrs, p.String())
 		}
-		if !isAsIs(v) {
+		if !HasRealAddresses(v) {
 			m.LoopbackOctet = vpc.GetVpc().GetLoopbackOctet()
 		}
 		m.Gateways = gatewaysOf(v, id)
@@ -53,7 +53,8 @@ func VPCFacts(v *state.View, id string) *edgev1.VpcNetwork {
 	})
 }
 
-func isAsIs(v *state.View) bool { return v.Settings().GetAddresses() == "as-is" }
+// HasRealAddresses reports whether the cluster runs with --addresses as-is.
+func HasRealAddresses(v *state.View) bool { return v.Settings().GetAddresses() == "as-is" }
 
 // addSubnets adds the subnets of a VPC to m, with the route tables and network ACLs that they use.
 func addSubnets(v *state.View, vpc *statev1.Record, m *edgev1.VpcNetwork) {

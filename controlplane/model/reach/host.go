@@ -34,7 +34,7 @@ func RealHost(v *state.View, vpc *statev1.Record, address netip.Addr) Interface 
 
 // BoundTo returns the network interface that an address of this host's loopback represents.
 func BoundTo(v *state.View, bind netip.Addr) (Interface, bool) {
-	if !netx.IsSimulatedLoopback(bind) || isAsIs(v) {
+	if !netx.IsSimulatedLoopback(bind) || HasRealAddresses(v) {
 		return Interface{}, false
 	}
 	octet := uint32(bind.As4()[1])

@@ -162,3 +162,6 @@ func choose(v *state.View, from Interface, to netip.Addr) (*ec2v1.Route, netip.P
 
 // Target returns the id of a route's target.
 func Target(r *ec2v1.Route) string { return topology.RouteTarget(r) }
+
+// HasRoute reports whether routes lead from one interface to another and back.
+func HasRoute(v *state.View, from, to Interface) bool { return !stops(Network(v, from, to)) }

@@ -110,7 +110,7 @@ func (f Forwarding) endingAt(to Interface, hopsFrom func(Interface) []Hop) Forwa
 // toServer returns the way to the program that listens at the target's address, if the queries get there. Like every
 // connection to a server, they must pass network ACLs and security groups.
 func (f Forwarding) toServer(v *state.View, port int32) (Forwarding, bool) {
-	if isAsIs(v) {
+	if HasRealAddresses(v) {
 		return f, false
 	}
 	healthy := Topology(v)

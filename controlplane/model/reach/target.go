@@ -35,7 +35,7 @@ func (b *Balancer) Unfiltered(node Interface, address string, port int32) Leg {
 // the address of the balancer's node.
 func (b *Balancer) isRealHost(node Interface, address string) bool {
 	_, found := findTarget(b.view, node, address)
-	return !found && isAsIs(b.view)
+	return !found && HasRealAddresses(b.view)
 }
 
 // Forward traces a client's connection from one of the balancer's Nodes to a target of the group g. It also checks
@@ -67,7 +67,7 @@ func (b *Balancer) toTarget(node Interface, address string, port int32, network 
 	hop := Hop{Kind: KindTarget, Subject: address + ":" + strconv.Itoa(int(port))}
 	to, found := findTarget(b.view, node, address)
 	switch other := BalancerAt(b.view, to); {
-	case !found && isAsIs(b.view):
+	case !found && HasRealAddresses(b.view):
 		host, _ := netip.ParseAddr(address)
 		leg.Hops = Topology(b.view).ToRealHost(node.End(b.view), host, port)
 		if stops(leg.Hops) {
@@ -159,7 +159,7 @@ func Listening(v *state.View, at Interface, port int32) (*edgev1.Socket, Hop) {
 		return nil, Hop{LeadsTo: endpoint, Detail: fmt.Sprintf("the endpoint %s answers only on port %d", endpoint, httpsPort)}
 	case IsStopped(v, at.instance):
 		return nil, Hop{Detail: "the instance " + at.instance + " is not running"}
-	case isAsIs(v):
+	case HasRealAddresses(v):
 		return &edgev1.Socket{Address: at.address.String(), Port: uint32(port)}, Hop{Passes: true, Detail: realHost}
 	}
 	hop := Hop{Detail: at.id + " belongs neither to an endpoint for execute-api nor to a running server"}

@@ -104,7 +104,7 @@ func (b *Balancer) FromLink(link *statev1.Record, port int32) []Leg {
 	}
 	for i := range legs {
 		legs[i].Hops = slices.Insert(legs[i].Hops, 0, first)
-		if b.GetSlot() == 0 || isAsIs(b.view) {
+		if b.GetSlot() == 0 || HasRealAddresses(b.view) {
 			// With real addresses, the link's address does not belong to the edge's machine.
 			legs[i].From = netip.Addr{}
 		}

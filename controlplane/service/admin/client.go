@@ -42,12 +42,12 @@ const publicHost = "127.0.0.1"
 // can wait until it has reached the edges. Authenticated callers can create clients only in their own VPCs,
 // with routes only to their own VPCs.
 func (a *server) EnsureClient(ctx context.Context, req *adminv1.EnsureClientRequest) (*adminv1.EnsureClientResponse, error) {
-	if req.GetOwnAddress() && hasRealAddresses(a.cfg.Cluster.StaleView()) {
+	if req.GetOwnAddress() && reach.HasRealAddresses(a.cfg.Cluster.StaleView()) {
 		v, err := service.ReadView(ctx, a.cfg.Config)
 		if err != nil {
 			return nil, err
 		}
-		if hasRealAddresses(v) {
+		if reach.HasRealAddresses(v) {
 			return a.describeRealClient(ctx, v, req)
 		}
 	}
@@ -220,7 +220,7 @@ func (a *server) ensureOnPrem(ctx context.Context, req *adminv1.EnsureClientRequ
 		BindAddress:        netx.ToLoopback(netx.OnPremOctet, address).String(),
 		Resolver:           publicHost,
 		Index:              index,
-		InboundResolvers:   inboundResolvers(seen, client{routes: strings.Split(tagValue(eni.GetTags(), tagRoutes), ",")}),
+		InboundResolvers:   inboundResolversOnPrem(seen, strings.Split(tagValue(eni.GetTags(), tagRoutes), ",")),
 	}), nil
 }
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/posternhq/postern/controlplane/apierr"
@@ -57,19 +56,10 @@ func (a *server) ExplainDecision(ctx context.Context, req *adminv1.ExplainDecisi
 			d.GetResult() == "unauthenticated" {
 			d.Reason += "; the access key is now inactive"
 		}
-		completeDecision(v, d, account)
+		cause.CompleteDecision(v, d, account)
 		return &adminv1.ExplainDecisionResponse{Decision: d}, nil
 	}
 	return nil, apierr.NotFound("no edge holds decision %s. An edge keeps its last refusals until it stops. %s", id, a.lookedFor(asked))
-}
-
-// completeDecision adds to an edge's decision the causes that the configuration shows. If account is not empty, it first
-// removes the policies of other accounts.
-func completeDecision(v *state.View, d *edgev1.Decision, account string) {
-	if account != "" {
-		withhold(v, d, account)
-	}
-	d.Causes = cause.Finder{View: v, Account: account}.Refusal(d)
 }
 
 // onlyOf returns the caller's account if the caller may see only that account's APIs. It returns "" if the
@@ -79,35 +69,6 @@ func (a *server) onlyOf(ctx context.Context, v *state.View) string {
 		return c.Account
 	}
 	return ""
-}
-
-// withhold redacts, in the explanation d of an access decision, each policy that does not belong to
-// account. This can affect the API caller's own policies and the VPC endpoint's policy.
-func withhold(v *state.View, d *edgev1.Decision, account string) {
-	api := v.Find(statev1.Type_TYPE_REST_API, "", d.GetApiId()).GetKey().GetAccount()
-	owners := map[string]string{
-		"resource": api, "authorizer": api,
-		"endpoint": v.Find(statev1.Type_TYPE_VPC_ENDPOINT, "", d.GetEndpoint()).GetKey().GetAccount(),
-	}
-	caller := ""
-	if parts := strings.SplitN(d.GetPrincipal(), ":", 6); len(parts) == 6 {
-		caller = parts[4]
-	}
-	for i, p := range d.GetPolicies() {
-		owner, ok := owners[p.GetKind()]
-		if !ok {
-			owner = caller
-		}
-		if owner != account {
-			d.Policies[i] = &edgev1.PolicyEvidence{
-				Kind:        p.GetKind(),
-				Decided:     p.GetDecided(),
-				Effect:      p.GetEffect(),
-				Statement:   -1,
-				Unexplained: "this policy belongs to another account",
-			}
-		}
-	}
 }
 
 // lookedFor returns a message for a search that found nothing. The message says which edges were asked, and

@@ -150,7 +150,7 @@ func outagesOfFlow(v *state.View, f *adminv1.Flow) outage.List {
 	}
 	all := n.OutagesBetween(from, to)
 	if to.VPC == nil && !f.GetExternal() {
-		_, node := publicBalancer(v, address)
+		_, node := reach.PublicBalancer(v, address)
 		if node.VPC() != nil {
 			all = append(all, n.OutagesAt(node.End(v))...)
 		}

@@ -1,19 +1,21 @@
 package admin
 
 import (
+	"slices"
+
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/state"
 )
 
 // inboundResolvers returns the addresses of the inbound Resolver endpoints to which a client has a route, each with its
 // address on this host. With real addresses, no DNS server listens at them.
-func inboundResolvers(v *state.View, c client) map[string]string {
-	if hasRealAddresses(v) {
+func inboundResolvers(v *state.View, hasRoute func(to reach.Interface) bool) map[string]string {
+	if reach.HasRealAddresses(v) {
 		return nil
 	}
 	addresses := map[string]string{}
 	for _, at := range reach.InboundInterfaces(v, "") {
-		if c.hasRoute(v, at) {
+		if hasRoute(at) {
 			addresses[at.Address().String()] = at.Bind().String()
 		}
 	}
@@ -25,5 +27,10 @@ func inboundResolversInVPC(v *state.View, named namedClient) map[string]string {
 	if !found {
 		return nil
 	}
-	return inboundResolvers(v, client{at: at, inVPC: true})
+	return inboundResolvers(v, func(to reach.Interface) bool { return reach.HasRoute(v, at, to) })
+}
+
+// inboundResolversOnPrem is like inboundResolvers, for a client with routes to the VPCs with the given IDs.
+func inboundResolversOnPrem(v *state.View, routes []string) map[string]string {
+	return inboundResolvers(v, func(to reach.Interface) bool { return slices.Contains(routes, to.VPC().GetId()) })
 }

@@ -16,8 +16,6 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-func hasRealAddresses(v *state.View) bool { return v.Settings().GetAddresses() == "as-is" }
-
 // describeRealClient answers EnsureClient for a host on a real network. It creates no network interface, because the
 // interface's address could belong to another host, which would then gain the interface's security groups.
 func (a *server) describeRealClient(
@@ -103,7 +101,7 @@ func endpointPort(places []*adminv1.Place, address, zone string) uint32 {
 
 // realClient returns the client at the request's source address.
 func (t *trace) realClient() (client, error) {
-	if !hasRealAddresses(t.view) {
+	if !reach.HasRealAddresses(t.view) {
 		return client{}, apierr.BadRequest("A source address needs a cluster with --addresses as-is: choose the client with --subnet instead")
 	}
 	if t.req.GetSubnet() != "" || len(t.req.GetSecurityGroups()) > 0 {

@@ -65,7 +65,7 @@ func portsOnPath(edges []*statev1.Place, at dnschange.ZonalAddress, forwarded bo
 
 // addDoubtAboutPort adds an unchecked hop if an edge on the way to an endpoint's real address uses a port other than 443.
 func (t *trace) addDoubtAboutPort(p *adminv1.ConnectionPath, to reach.Interface, forwarded bool) {
-	if !hasRealAddresses(t.view) {
+	if !reach.HasRealAddresses(t.view) {
 		return
 	}
 	at := dnschange.ZonalAddress{Address: to.Address().String(), Zone: to.Zone()}
@@ -79,7 +79,7 @@ func (t *trace) addDoubtAboutPort(p *adminv1.ConnectionPath, to reach.Interface,
 // packet, so it knows nothing about the user's own machines, firewalls and DNS settings.
 func (t *trace) addDoubtAboutRealNetwork() {
 	for _, p := range t.response.GetPaths() {
-		if p.GetReached() && hasRealAddresses(t.view) {
+		if p.GetReached() && reach.HasRealAddresses(t.view) {
 			addUnchecked(p, hopkind.RealNetwork, "", "no packet was sent, so your listeners, forwarding rules, firewalls and "+
 				"DNS settings were not tried: run postern doctor, and call the URL from a client")
 		}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/posternhq/postern/controlplane/model/balancing"
 	"github.com/posternhq/postern/controlplane/model/reach"
-	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	"github.com/posternhq/postern/internal/headerlines"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
@@ -21,21 +20,6 @@ import (
 
 // maxBalancers limits the load balancers on one path, because balancers and VPC links can form a loop.
 const maxBalancers = 5
-
-// publicBalancer returns the load balancer that has a public address, and its interface with that address.
-func publicBalancer(v *state.View, address netip.Addr) (*reach.Balancer, reach.Interface) {
-	for r := range v.All(statev1.Type_TYPE_LOAD_BALANCER) {
-		for i, eni := range r.GetLoadBalancer().GetInterfaces() {
-			if eni.GetPublicAddress() != address.String() {
-				continue
-			}
-			if b := reach.BalancerOf(v, r); b != nil {
-				return b, b.Nodes[i]
-			}
-		}
-	}
-	return nil, reach.Interface{}
-}
 
 // enterBalancer adds to p the hops from the client to an interface of a load balancer, and those behind it. public
 // is set if the client connects to the interface's public address.

@@ -135,8 +135,7 @@ func (c client) hasRoute(v *state.View, to reach.Interface) bool {
 	if !c.inVPC {
 		return slices.Contains(c.routes, to.VPC().GetId())
 	}
-	way := reach.Network(v, c.at, to)
-	return way[len(way)-1].Passes
+	return reach.HasRoute(v, c.at, to)
 }
 
 // path returns the hops from the client to a port of an interface.

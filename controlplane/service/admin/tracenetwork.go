@@ -21,7 +21,7 @@ import (
 func (t *trace) followAddress(p *adminv1.ConnectionPath, address netip.Addr, resolved *reach.Hop) error {
 	to, inVPC := t.interfaceAt(address)
 	endpoint := endpointOf(t.view, to)
-	public, node := publicBalancer(t.view, address)
+	public, node := reach.PublicBalancer(t.view, address)
 	if resolved != nil {
 		switch {
 		case public != nil:

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/posternhq/postern/controlplane/model/cause"
 	"github.com/posternhq/postern/controlplane/model/leniency"
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/state"
@@ -252,7 +253,7 @@ func (t *trace) addRefusal(p *adminv1.ConnectionPath, hop reach.Hop, run *dryRun
 	}
 	// Other paths can share the result.
 	d := proto.CloneOf(run.result.GetDecision())
-	completeDecision(t.view, d, t.causes().Account)
+	cause.CompleteDecision(t.view, d, t.causes().Account)
 	p.Refusal = d
 	endpoint := t.view.Find(statev1.Type_TYPE_VPC_ENDPOINT, "", run.probe.GetEndpoint()).GetVpcEndpoint().GetEndpoint()
 	if api := t.target.api; endpoint != nil && api != nil && api.GetKey().GetId() == d.GetApiId() && !isPrivate(api) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/service/dnschange"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/aws/partition"
@@ -42,13 +43,13 @@ func unservedResources(v *state.View) (unserved []*adminv1.UnservedResources) {
 		endpoints = append(endpoints, name)
 		addresses := dnschange.AddressesOf(v, state.KeyOf(r.GetKey()), e)
 		if problem := checkEndpointEdges(name, addresses, edges); problem != nil {
-			if hasRealAddresses(v) && slices.ContainsFunc(edges, mayBeBehindProxy) {
+			if reach.HasRealAddresses(v) && slices.ContainsFunc(edges, mayBeBehindProxy) {
 				problem.Note = true
 				problem.Reason += ", and a load balancer in front of the edges cannot be checked"
 				problem.Fix = "if there is no such load balancer, " + problem.GetFix()
 			}
 			unserved = append(unserved, problem)
-		} else if hasRealAddresses(v) {
+		} else if reach.HasRealAddresses(v) {
 			unserved = append(unserved, checkEachAddress(name, addresses, edges)...)
 			realAddresses = append(realAddresses, addresses...)
 		}
@@ -119,7 +120,7 @@ func unservedBalancers(v *state.View) (unserved []*adminv1.UnservedBalancer) {
 	}
 	for r := range v.All(statev1.Type_TYPE_LOAD_BALANCER) {
 		problem := checkBalancerZones(r.GetLoadBalancer(), edgeZones)
-		if problem == nil && hasRealAddresses(v) {
+		if problem == nil && reach.HasRealAddresses(v) {
 			problem = checkEachZone(r.GetLoadBalancer(), edgeZones)
 		}
 		if problem != nil {
