@@ -175,7 +175,7 @@ func (v *visit) traceOnMap(p *mapPage, api *apigatewayv1.RestApi, endpoints []*e
 	if p.Caller == nil {
 		return nil
 	}
-	client := access.Client{Name: p.Caller.ID, Subnet: p.Subnet, Groups: p.Groups, Signer: p.Signer}
+	client := access.Sender{Name: p.Caller.ID, Subnet: p.Subnet, Groups: p.Groups, Signer: p.Signer}
 	trace, err := v.traceRequest(r, client, v.r.FormValue("name"))
 	if err == nil {
 		p.Trace = newMapTrace(trace)

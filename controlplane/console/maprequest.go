@@ -90,7 +90,7 @@ func (v *visit) chooseRequest(api *apigatewayv1.RestApi, stage, method string, r
 
 // traceRequest explains the request from a client. If host is one of the request's names, only that name is used.
 // Otherwise the result is that of the first name that works, or of the name that gets furthest.
-func (v *visit) traceRequest(r *mapRequest, client access.Client, host string) (*access.Trace, error) {
+func (v *visit) traceRequest(r *mapRequest, client access.Sender, host string) (*access.Trace, error) {
 	if r.stage == "" {
 		if silent := v.surveyEdges().Silent; len(silent) > 0 {
 			return access.Untraced(access.Unknown, "The API has no stage, but "+progress.Names(silent, 3)+" may serve an older version."), nil

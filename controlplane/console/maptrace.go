@@ -29,12 +29,12 @@ type mapTrace struct {
 
 func newMapTrace(t *access.Trace) *mapTrace {
 	m := &mapTrace{
-		Verb:    t.Request.GetMethod(),
-		URL:     t.Request.GetTarget(),
-		Headers: t.Request.GetHeaders(),
+		Verb:    t.Question.GetMethod(),
+		URL:     t.Question.GetTarget(),
+		Headers: t.Question.GetHeaders(),
 		Verdict: verdicts[t.Verdict],
 		Summary: t.Response.GetSummary(),
-		Command: access.Command(t.Request),
+		Command: access.Command(t.Question),
 		Path:    newMapPath(t.Path),
 	}
 	for _, path := range t.Paths {

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/diagnose/internal/distinct"
 	"github.com/posternhq/postern/controlplane/model/label"
 	"github.com/posternhq/postern/internal/pattern"
-	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -46,11 +46,11 @@ func isPartOf(part, whole netip.Prefix) bool {
 	return part.Overlaps(whole) && part.Bits() > whole.Bits()
 }
 
-// narrowRule is a rule of an endpoint's security group or of a network ACL that names a range of addresses.
-type narrowRule struct {
-	vpc, description string
-	addresses        netip.Prefix
-	denies           bool
+// NarrowRule is a rule of an endpoint's security group or of a network ACL that names a range of addresses.
+type NarrowRule struct {
+	vpc, Description string
+	Addresses        netip.Prefix
+	Denies           bool
 }
 
 const (
@@ -60,13 +60,13 @@ const (
 )
 
 // readNarrowRules returns the rules that apply to HTTPS connections from only some addresses.
-func (s *survey) readNarrowRules() (rules []narrowRule) {
+func (s *Survey) readNarrowRules() (rules []NarrowRule) {
 	add := func(vpc, description, cidr string, denies bool) {
 		if addresses, err := netip.ParsePrefix(cidr); err == nil && addresses.Bits() > 16 {
-			rules = appendDistinct(rules, narrowRule{vpc, description + " " + cidr, addresses, denies})
+			rules = distinct.Append(rules, NarrowRule{vpc, description + " " + cidr, addresses, denies})
 		}
 	}
-	protected := map[string]*endpoint{}
+	protected := map[string]*Endpoint{}
 	for _, e := range s.network.endpoints {
 		for _, group := range e.GetGroups() {
 			protected[group.GetGroupId()] = e
@@ -85,7 +85,7 @@ func (s *survey) readNarrowRules() (rules []narrowRule) {
 		acl := r.GetNetworkAcl()
 		for _, e := range acl.GetEntrys() {
 			covers := func(port int32) bool { return e.GetPortRange().GetFrom() <= port && port <= e.GetPortRange().GetTo() }
-			if s.isVisible(r) && (e.GetProtocol() == "-1" || covers(httpsPort) || covers(ephemeralPort)) {
+			if s.IsVisible(r) && (e.GetProtocol() == "-1" || covers(httpsPort) || covers(ephemeralPort)) {
 				description := "network ACL in " + s.labels.of(acl.GetVpcId()) + ": " + e.GetRuleAction()
 				add(acl.GetVpcId(), description, e.GetCidrBlock(), e.GetRuleAction() == "deny")
 			}
@@ -94,58 +94,32 @@ func (s *survey) readNarrowRules() (rules []narrowRule) {
 	return rules
 }
 
-// dividingRules returns the rules that treat the addresses of a client differently.
-func (s *survey) dividingRules(c *client) []narrowRule {
-	return slices.DeleteFunc(slices.Clone(s.narrowRules()), func(rule narrowRule) bool {
-		return !c.caller.connected[rule.vpc] || !c.isDividedBy(rule.addresses)
+// DividingRules returns the rules that treat the addresses of a client differently.
+func (s *Survey) DividingRules(c *Client) []NarrowRule {
+	return slices.DeleteFunc(slices.Clone(s.narrowRules()), func(rule NarrowRule) bool {
+		return !c.Caller.connected[rule.vpc] || !c.isDividedBy(rule.Addresses)
 	})
 }
 
 // isDividedBy reports whether a range contains some addresses of one of the client's subnets, but not all.
-func (c *client) isDividedBy(addresses netip.Prefix) bool {
-	return slices.ContainsFunc(c.ranges, func(r string) bool {
+func (c *Client) isDividedBy(addresses netip.Prefix) bool {
+	return slices.ContainsFunc(c.Ranges, func(r string) bool {
 		own, err := netip.ParsePrefix(r)
 		return err == nil && isPartOf(addresses, own)
 	})
 }
 
-// dividingPolicyRanges returns the ranges that divide a client's subnets, and that the policies of the stage or of the
+// DividingPolicyRanges returns the ranges that divide a client's subnets, and that the policies of the stage or of the
 // client's endpoints name. A single address does not count, because it usually belongs to an instance.
-func (r *review) dividingPolicyRanges(c *client) (ranges []netip.Prefix) {
-	text := r.result.policyText + c.endpointPolicies()
+func (r *StageResult) DividingPolicyRanges(c *Client) (ranges []netip.Prefix) {
+	text := r.policyText + c.endpointPolicies()
 	if !strings.Contains(text, "aws:vpcsourceip") {
 		return nil
 	}
 	for _, found := range ipv4Range().FindAllString(text, -1) {
 		if named, err := netip.ParsePrefix(found); err == nil && !named.IsSingleIP() && c.isDividedBy(named) {
-			ranges = appendDistinct(ranges, named)
+			ranges = distinct.Append(ranges, named)
 		}
 	}
 	return ranges
-}
-
-// findDividedSubnets adds a doubt for a function that gets through from the traced address, but may not from others.
-func (r *review) findDividedSubnets() {
-	for _, c := range r.result.clients {
-		if c.caller.kind != kindFunction || len(c.byName) == 0 || !r.result.api.isPrivate || r.isBackend(c.client) {
-			continue
-		}
-		a := c.byName[0]
-		addDoubt := func(description, fix string) {
-			cause := fmt.Sprintf("The %s can get any address of its subnets, but a rule covers only some of them (%s).",
-				c.caller, description)
-			f := dividedSubnet.about(r.result.String(), cause, fix)
-			f.Command = r.command(a)
-			r.add(f)
-		}
-		for _, rule := range r.dividingRules(c.client) {
-			isCited := func(h *adminv1.Hop) bool { return strings.Contains(h.GetDetail(), rule.addresses.String()) }
-			if rule.denies || slices.ContainsFunc(a.Path.GetHops(), isCited) {
-				addDoubt(rule.description, "Name whole subnets in the rule, or the function's security group.")
-			}
-		}
-		for _, addresses := range r.dividingPolicyRanges(c.client) {
-			addDoubt("a policy's condition on aws:VpcSourceIp: "+addresses.String(), "Name whole subnets in the condition.")
-		}
-	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/posternhq/postern/controlplane/diagnose/internal/distinct"
 	"github.com/posternhq/postern/controlplane/model/label"
 	"github.com/posternhq/postern/controlplane/model/routing"
 	"github.com/posternhq/postern/controlplane/state"
@@ -18,74 +19,74 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// api is a REST API with everything that its stages serve.
-type api struct {
-	id, label string
-	record    *statev1.Record
-	isPrivate bool
-	stages    func() []*stage
+// API is a REST API with everything that its stages serve.
+type API struct {
+	ID, Label string
+	Record    *statev1.Record
+	IsPrivate bool
+	stages    func() []*Stage
 	// examine returns the results of all callers at each of the stages.
-	examine func() ([]*stageResult, error)
+	examine func() ([]*StageResult, error)
 }
 
-type stage struct {
-	api    *api
-	name   string
-	record *statev1.Record
+type Stage struct {
+	API    *API
+	Name   string
+	Record *statev1.Record
 	// arn ends with a slash.
 	arn string
-	// deployments holds the stage's deployment, and that of its canary.
-	deployments []*deployment
-	// requests holds one request for each method, and for each verb of a method ANY.
-	requests []Request
+	// Deployments holds the stage's deployment, and that of its canary.
+	Deployments []*Deployment
+	// Requests holds one request for each method, and for each verb of a method ANY.
+	Requests []Request
 	// policyText holds the resource policies and the policies of the domain names, in lower case.
 	policyText string
-	// names holds the stage's names in DNS, beginning with the default name.
-	names []Name
+	// Names holds the stage's names in DNS, beginning with the default name.
+	Names []Name
 }
 
-func (s *stage) String() string { return s.api.label + "/" + s.name }
+func (s *Stage) String() string { return s.API.Label + "/" + s.Name }
 
-type deployment struct {
+type Deployment struct {
 	*statev1.Deployment
-	id      string
-	methods []deployedMethod
+	ID      string
+	Methods []DeployedMethod
 	// policy is nil if the policy is unknown.
 	policy *policy.Document
 }
 
-type deployedMethod struct {
+type DeployedMethod struct {
 	Method
 	*methodSettings
 }
 
-func (m deployedMethod) requiresSignature() bool { return m.GetAuthorizationType() == "AWS_IAM" }
+func (m DeployedMethod) requiresSignature() bool { return m.GetAuthorizationType() == "AWS_IAM" }
 
-func (m deployedMethod) hasAuthorizer() bool {
+func (m DeployedMethod) hasAuthorizer() bool {
 	return m.GetAuthorizationType() != "NONE" && !m.requiresSignature()
 }
 
 type methodSettings = apigatewayv1.Method
 
-func (s *survey) readAPIs() []*api {
+func (s *Survey) readAPIs() []*API {
 	routes := sync.OnceValue(s.readRoutes)
-	var apis []*api
+	var apis []*API
 	for _, r := range s.labels.resources[label.API] {
 		types := r.Record.GetRestApi().GetEndpointConfiguration().GetTypes().GetValues()
-		a := &api{id: r.ID, label: s.labels.of(r.ID), record: r.Record, isPrivate: slices.Contains(types, "PRIVATE")}
-		a.stages = sync.OnceValue(func() []*stage { return s.readStages(a, routes()[a.id]) })
-		a.examine = sync.OnceValues(func() ([]*stageResult, error) { return s.examineStages(a) })
+		a := &API{ID: r.ID, Label: s.labels.of(r.ID), Record: r.Record, IsPrivate: slices.Contains(types, "PRIVATE")}
+		a.stages = sync.OnceValue(func() []*Stage { return s.readStages(a, routes()[a.ID]) })
+		a.examine = sync.OnceValues(func() ([]*StageResult, error) { return s.examineStages(a) })
 		apis = append(apis, a)
 	}
-	sortBy(apis, func(a *api) string { return a.id })
+	sortBy(apis, func(a *API) string { return a.ID })
 	return apis
 }
 
 // readRoutes returns the routes of all custom domain names, by the ID of their API.
-func (s *survey) readRoutes() map[string][]Route {
+func (s *Survey) readRoutes() map[string][]Route {
 	routes := map[string][]Route{}
 	for r := range s.View.All(statev1.Type_TYPE_DOMAIN_NAME) {
-		if !s.isVisible(r) {
+		if !s.IsVisible(r) {
 			continue
 		}
 		domain := r.GetDomainName().GetDomain()
@@ -99,32 +100,32 @@ func (s *survey) readRoutes() map[string][]Route {
 	return routes
 }
 
-func (s *survey) readStages(a *api, routes []Route) []*stage {
-	k := a.record.GetKey()
-	var stages []*stage
-	for r := range s.View.List(statev1.Type_TYPE_STAGE, k.GetAccount(), k.GetRegion(), a.id+"/") {
+func (s *Survey) readStages(a *API, routes []Route) []*Stage {
+	k := a.Record.GetKey()
+	var stages []*Stage
+	for r := range s.View.List(statev1.Type_TYPE_STAGE, k.GetAccount(), k.GetRegion(), a.ID+"/") {
 		name := r.GetStage().GetStageName()
-		one := &stage{
-			api:    a,
-			name:   name,
-			record: r,
-			arn:    partition.ARN("execute-api", k.GetRegion(), k.GetAccount(), a.id+"/"+name+"/"),
-			names:  Names(a.record.GetRestApi(), name, k.GetRegion(), routes),
+		one := &Stage{
+			API:    a,
+			Name:   name,
+			Record: r,
+			arn:    partition.ARN("execute-api", k.GetRegion(), k.GetAccount(), a.ID+"/"+name+"/"),
+			Names:  Names(a.Record.GetRestApi(), name, k.GetRegion(), routes),
 		}
-		for i, n := range one.names {
-			one.names[i].failsOver = n.isCustom && s.records().failsOver(n.Host)
+		for i, n := range one.Names {
+			one.Names[i].failsOver = n.IsCustom && s.records().failsOver(n.Host)
 		}
 		for _, id := range DeploymentsOf(r.GetStage()) {
 			d := s.readDeployment(a, id)
-			one.deployments = append(one.deployments, d)
-			one.addRequests(d.methods)
+			one.Deployments = append(one.Deployments, d)
+			one.addRequests(d.Methods)
 			one.policyText += strings.ToLower(d.GetRestApi().GetPolicy())
 		}
 		for _, d := range one.privateDomains() {
 			one.policyText += strings.ToLower(d.policyText)
 		}
 		if len(s.methods) > 0 {
-			one.requests = slices.DeleteFunc(one.requests, func(r Request) bool { return !slices.Contains(s.methods, r.key()) })
+			one.Requests = slices.DeleteFunc(one.Requests, func(r Request) bool { return !slices.Contains(s.methods, r.Key()) })
 		}
 		stages = append(stages, one)
 	}
@@ -135,48 +136,48 @@ func (s *survey) readStages(a *api, routes []Route) []*stage {
 func DeploymentsOf(s *apigatewayv1.Stage) []string {
 	ids := []string{s.GetDeploymentId()}
 	if canary := s.GetCanarySettings(); canary.GetPercentTraffic() > 0 && canary.GetDeploymentId() != "" {
-		ids = appendDistinct(ids, canary.GetDeploymentId())
+		ids = distinct.Append(ids, canary.GetDeploymentId())
 	}
 	return ids
 }
 
-func (s *survey) readDeployment(a *api, id string) *deployment {
-	k := a.record.GetKey()
-	key := state.Key{Type: statev1.Type_TYPE_DEPLOYMENT, Account: k.GetAccount(), Region: k.GetRegion(), ID: a.id + "/" + id}
-	d := &deployment{Deployment: s.View.Get(key).GetDeployment(), id: id}
+func (s *Survey) readDeployment(a *API, id string) *Deployment {
+	k := a.Record.GetKey()
+	key := state.Key{Type: statev1.Type_TYPE_DEPLOYMENT, Account: k.GetAccount(), Region: k.GetRegion(), ID: a.ID + "/" + id}
+	d := &Deployment{Deployment: s.View.Get(key).GetDeployment(), ID: id}
 	for _, resource := range d.GetResources() {
 		for verb, m := range resource.GetResourceMethods() {
-			d.methods = append(d.methods, deployedMethod{Method{verb, resource.GetPath()}, m})
+			d.Methods = append(d.Methods, DeployedMethod{Method{verb, resource.GetPath()}, m})
 		}
 	}
 	// A method with its own verb precedes ANY, which gets only the remaining verbs.
-	sortBy(d.methods, func(m deployedMethod) string { return m.Path + " " + strings.Replace(m.Verb, "ANY", "~", 1) })
+	sortBy(d.Methods, func(m DeployedMethod) string { return m.Path + " " + strings.Replace(m.Verb, "ANY", "~", 1) })
 	text := d.GetRestApi().GetPolicy()
-	if text == "" && !a.isPrivate {
+	if text == "" && !a.IsPrivate {
 		d.policy = openToAll()
 	} else if parsed, err := policy.Parse([]byte(text)); err == nil {
 		// A policy that cannot be read stays unknown.
-		d.policy, _ = policy.Parse(parsed.Normalize(policy.Target{Region: k.GetRegion(), Account: k.GetAccount(), APIID: a.id}))
+		d.policy, _ = policy.Parse(parsed.Normalize(policy.Target{Region: k.GetRegion(), Account: k.GetAccount(), APIID: a.ID}))
 	}
 	return d
 }
 
-// key returns the verb and the resource's path by which results are listed, such as "PUT /pets/{id}".
-func (r Request) key() string { return r.verb + " " + r.method.Path }
+// Key returns the verb and the resource's path by which results are listed, such as "PUT /pets/{id}".
+func (r Request) Key() string { return r.Verb + " " + r.Method.Path }
 
-func (s *stage) addRequests(methods []deployedMethod) {
+func (s *Stage) addRequests(methods []DeployedMethod) {
 	known := map[string]bool{}
-	for _, r := range s.requests {
-		known[r.key()] = true
+	for _, r := range s.Requests {
+		known[r.Key()] = true
 	}
 	for _, m := range methods {
 		for _, verb := range m.verbs() {
 			r := m.Example()
-			r.verb = verb
+			r.Verb = verb
 			r.fillsBackendPath = m.hasVariableBackendPath()
-			if !known[r.key()] {
-				known[r.key()] = true
-				s.requests = append(s.requests, m.withContentType(m.withRequiredParameters(r)))
+			if !known[r.Key()] {
+				known[r.Key()] = true
+				s.Requests = append(s.Requests, m.withContentType(m.withRequiredParameters(r)))
 			}
 		}
 	}
@@ -184,7 +185,7 @@ func (s *stage) addRequests(methods []deployedMethod) {
 
 // withRequiredParameters adds the headers and the query parameters that a validator of the method may require, and
 // those that its integration maps into the backend's path.
-func (m deployedMethod) withRequiredParameters(r Request) Request {
+func (m DeployedMethod) withRequiredParameters(r Request) Request {
 	inPath := map[string]bool{}
 	for target, source := range m.GetMethodIntegration().GetRequestParameters().GetEntries() {
 		inPath[source] = inPath[source] || strings.HasPrefix(target, "integration.request.path.")
@@ -199,7 +200,7 @@ func (m deployedMethod) withRequiredParameters(r Request) Request {
 }
 
 // hasVariableBackendPath reports whether the integration's URI has a placeholder whose value can differ between requests.
-func (m deployedMethod) hasVariableBackendPath() bool {
+func (m DeployedMethod) hasVariableBackendPath() bool {
 	in := m.GetMethodIntegration()
 	for _, match := range uriPlaceholder().FindAllStringSubmatch(in.GetUri(), -1) {
 		isStageVariable := match[1] != ""
@@ -226,7 +227,7 @@ func isUsualMediaType(contentType string) bool {
 }
 
 // withContentType selects a request template of the method, if a request without a content type would select none.
-func (m deployedMethod) withContentType(r Request) Request {
+func (m DeployedMethod) withContentType(r Request) Request {
 	types := slices.Sorted(maps.Keys(m.GetMethodIntegration().GetRequestTemplates().GetEntries()))
 	isDefault := func(t string) bool { return strings.EqualFold(t, "application/json") || !strings.Contains(t, "/") }
 	usual := slices.IndexFunc(types, isUsualMediaType)
@@ -237,20 +238,20 @@ func (m deployedMethod) withContentType(r Request) Request {
 }
 
 // otherContentTypes returns the content types of the method's request templates that a request does not select.
-func (s *stage) otherContentTypes(r Request) (types []string) {
+func (s *Stage) otherContentTypes(r Request) (types []string) {
 	selected := cmp.Or(r.headers["Content-Type"], "application/json")
-	for _, d := range s.deployments {
-		m, _ := d.methodOf(r)
+	for _, d := range s.Deployments {
+		m, _ := d.MethodOf(r)
 		for _, t := range slices.Sorted(maps.Keys(m.GetMethodIntegration().GetRequestTemplates().GetEntries())) {
 			if r.mayHaveBody() && strings.Contains(t, "/") && !strings.EqualFold(t, selected) {
-				types = appendDistinct(types, t)
+				types = distinct.Append(types, t)
 			}
 		}
 	}
 	return types
 }
 
-func (r Request) mayHaveBody() bool { return slices.Contains([]string{"POST", "PUT", "PATCH"}, r.verb) }
+func (r Request) mayHaveBody() bool { return slices.Contains([]string{"POST", "PUT", "PATCH"}, r.Verb) }
 
 func (r Request) withHeader(name, value string) Request {
 	headers := map[string]string{}
@@ -282,17 +283,17 @@ func (r Request) withQuery(name, value string) Request {
 	return r
 }
 
-// methodOf returns the deployed method that a request matches.
-func (d *deployment) methodOf(r Request) (deployedMethod, bool) {
-	i := slices.IndexFunc(d.methods, func(m deployedMethod) bool { return m.Method == r.method })
+// MethodOf returns the deployed method that a request matches.
+func (d *Deployment) MethodOf(r Request) (DeployedMethod, bool) {
+	i := slices.IndexFunc(d.Methods, func(m DeployedMethod) bool { return m.Method == r.Method })
 	if i < 0 {
-		return deployedMethod{}, false
+		return DeployedMethod{}, false
 	}
-	return d.methods[i], true
+	return d.Methods[i], true
 }
 
-// authorizerOf returns nil for a method without an authorizer.
-func (d *deployment) authorizerOf(m deployedMethod) *apigatewayv1.Authorizer {
+// AuthorizerOf returns nil for a method without an authorizer.
+func (d *Deployment) AuthorizerOf(m DeployedMethod) *apigatewayv1.Authorizer {
 	for _, a := range d.GetAuthorizers() {
 		if m.hasAuthorizer() && a.GetId() == m.GetAuthorizerId() {
 			return a
@@ -302,14 +303,24 @@ func (d *deployment) authorizerOf(m deployedMethod) *apigatewayv1.Authorizer {
 }
 
 // hasMethod reports whether any deployment of the stage has a method that matches.
-func (s *stage) hasMethod(matches func(deployedMethod) bool) bool {
-	return slices.ContainsFunc(s.deployments, func(d *deployment) bool { return slices.ContainsFunc(d.methods, matches) })
+func (s *Stage) hasMethod(matches func(DeployedMethod) bool) bool {
+	return slices.ContainsFunc(s.Deployments, func(d *Deployment) bool { return slices.ContainsFunc(d.Methods, matches) })
 }
 
-func (s *stage) hasCustomName() bool {
-	return slices.ContainsFunc(s.names, func(n Name) bool { return n.isCustom })
+func (s *Stage) hasCustomName() bool {
+	return slices.ContainsFunc(s.Names, func(n Name) bool { return n.IsCustom })
 }
 
 // mentions reports whether a resource policy of the stage, or the policy of one of its domain names, contains a text in
 // lower case.
-func (s *stage) mentions(text string) bool { return strings.Contains(s.policyText, text) }
+func (s *Stage) mentions(text string) bool { return strings.Contains(s.policyText, text) }
+
+// APINamed returns the API that has a host as its default name or as an alias name, or nil.
+func (s *Survey) APINamed(host string) *apigatewayv1.RestApi {
+	label, _, isAPI := strings.Cut(host, ".execute-api.")
+	if !isAPI {
+		return nil
+	}
+	id, _, _ := strings.Cut(label, "-")
+	return s.View.Find(statev1.Type_TYPE_REST_API, "", id).GetRestApi()
+}

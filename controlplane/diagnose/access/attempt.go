@@ -11,57 +11,57 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// attempt is the dry run of one request.
-type attempt struct {
+// Attempt is the dry run of one request.
+type Attempt struct {
 	*Trace
-	client  *client
-	stage   *stage
-	name    Name
-	request Request
-	// nameWorks is set for an attempt in clientResult.byName that gets as far as the best name does.
-	nameWorks bool
-	// standby is set for an attempt in clientResult.byName whose name can fail over. It follows every address of the name.
-	standby *attempt
+	Client  *Client
+	Stage   *Stage
+	Name    Name
+	Request Request
+	// NameWorks is set for an attempt in clientResult.byName that gets as far as the best name does.
+	NameWorks bool
+	// Standby is set for an attempt in clientResult.byName whose name can fail over. It follows every address of the name.
+	Standby *Attempt
 }
 
-// worksByOwnName reports whether an attempt in clientResult.byName works without a header that names the API.
-func (a *attempt) worksByOwnName() bool {
-	return a.nameWorks && a.name.description != endpointName && a.name.description != balancerName
+// WorksByOwnName reports whether an attempt in clientResult.byName works without a header that names the API.
+func (a *Attempt) WorksByOwnName() bool {
+	return a.NameWorks && a.Name.Description != endpointName && a.Name.Description != balancerName
 }
 
 // passes reports whether the API accepts the request on any path.
-func (a *attempt) passes() bool {
+func (a *Attempt) passes() bool {
 	return slices.ContainsFunc(a.Paths, func(p *Path) bool {
-		return p.enters && (p.Verdict.IsAdmitted() || p.Verdict == FailsOnAWS || p.Verdict == Partial)
+		return p.Enters && (p.Verdict.IsAdmitted() || p.Verdict == FailsOnAWS || p.Verdict == Partial)
 	})
 }
 
-// stoppedAt returns the kind of the hop that explains the attempt's verdict, or "".
-func (a *attempt) stoppedAt() string { return a.Path.Reason.GetKind() }
+// StoppedAt returns the kind of the hop that explains the attempt's verdict, or "".
+func (a *Attempt) StoppedAt() string { return a.Path.Reason.GetKind() }
 
 // isRefusedCaller reports whether only the caller's identity or the policies have stopped the request.
-func (a *attempt) isRefusedCaller() bool {
-	return a.Path.enters && (a.Path.Verdict == NeedsCredentials || a.Path.Verdict == Blocked && a.stoppedAt() == hopkind.Policies)
+func (a *Attempt) isRefusedCaller() bool {
+	return a.Path.Enters && (a.Path.Verdict == NeedsCredentials || a.Path.Verdict == Blocked && a.StoppedAt() == hopkind.Policies)
 }
 
-func (a *attempt) isRefusedByPolicies() bool {
-	return a.isRefusedCaller() && a.stoppedAt() == hopkind.Policies
+func (a *Attempt) IsRefusedByPolicies() bool {
+	return a.isRefusedCaller() && a.StoppedAt() == hopkind.Policies
 }
 
-// reachesOtherAPI reports whether the request is served by another API than that of the attempt's stage.
-func (a *attempt) reachesOtherAPI() bool {
+// ReachesOtherAPI reports whether the request is served by another API than that of the attempt's stage.
+func (a *Attempt) ReachesOtherAPI() bool {
 	return slices.ContainsFunc(a.Path.GetHops(), func(h *adminv1.Hop) bool {
-		return h.GetKind() == hopkind.API && h.GetPasses() && h.GetSubject() != a.stage.api.id
+		return h.GetKind() == hopkind.API && h.GetPasses() && h.GetSubject() != a.Stage.API.ID
 	})
 }
 
 // matchedMethod names the method that the API has chosen for the request. It returns "" if there is none.
-func (a *attempt) matchedMethod() string {
-	return a.hopAfter(a.stage.api.id, hopkind.Method).GetSubject()
+func (a *Attempt) matchedMethod() string {
+	return a.hopAfter(a.Stage.API.ID, hopkind.Method).GetSubject()
 }
 
 // hopAfter returns the first hop of a kind that follows the hop of an API on any path, or nil.
-func (a *attempt) hopAfter(api, kind string) *adminv1.Hop {
+func (a *Attempt) hopAfter(api, kind string) *adminv1.Hop {
 	for _, p := range a.Paths {
 		arrived := false
 		for _, h := range p.GetHops() {
@@ -75,25 +75,25 @@ func (a *attempt) hopAfter(api, kind string) *adminv1.Hop {
 }
 
 // String describes the request, such as "GET /prod/pets from subnet-1".
-func (a *attempt) String() string {
-	words := []string{a.request.verb, "/" + a.stage.name + a.request.path}
+func (a *Attempt) String() string {
+	words := []string{a.Request.Verb, "/" + a.Stage.Name + a.Request.path}
 	switch {
-	case len(a.client.Groups) > 0:
-		words = append(words, "from", a.client.Subnet, "with other security groups")
-	case a.client.Subnet != "":
-		words = append(words, "from", a.client.Subnet)
-	case a.client.caller.kind != kindInternet:
-		words = append(words, "from the", a.client.caller.String())
+	case len(a.Client.Groups) > 0:
+		words = append(words, "from", a.Client.Subnet, "with other security groups")
+	case a.Client.Subnet != "":
+		words = append(words, "from", a.Client.Subnet)
+	case a.Client.Caller.Kind != KindInternet:
+		words = append(words, "from the", a.Client.Caller.String())
 	}
-	if len(a.request.headers) > 0 && a.request.method == (Method{}) {
-		words = append(words, "with a certain", strings.Join(slices.Sorted(maps.Keys(a.request.headers)), " and "))
+	if len(a.Request.headers) > 0 && a.Request.Method == (Method{}) {
+		words = append(words, "with a certain", strings.Join(slices.Sorted(maps.Keys(a.Request.headers)), " and "))
 	}
 	return strings.Join(words, " ")
 }
 
 // explainExample returns the Explainer for a request that the check has made up. The request has no body, no token and
 // arbitrary path parameters, so some of the reasons why it stops say nothing about real requests.
-func (s *survey) explainExample(r Request) Explainer {
+func (s *Survey) explainExample(r Request) Explainer {
 	return func(request *adminv1.ExplainConnectionRequest) (*adminv1.ExplainConnectionResponse, error) {
 		response, err := s.Explain(request)
 		if err != nil {
@@ -124,7 +124,7 @@ func (s *survey) explainExample(r Request) Explainer {
 func discountExample(p *adminv1.ConnectionPath, r Request) {
 	inBackend := false
 	for i, h := range p.GetHops() {
-		inBackend = inBackend || concernsBackend(h)
+		inBackend = inBackend || ConcernsBackend(h)
 		kind := h.GetKind()
 		switch {
 		case h.GetUnchecked() && (kind == hopkind.Validator || kind == hopkind.Throttle || kind == hopkind.Cache):
@@ -138,7 +138,7 @@ func discountExample(p *adminv1.ConnectionPath, r Request) {
 			p.Reached = false
 			p.Status = http.StatusUnauthorized
 			return
-		case inBackend && blocks(h) && isBackendsChoice(h, p, r):
+		case inBackend && Blocks(h) && isBackendsChoice(h, p, r):
 			h.Passes = true
 			h.Unchecked = true
 			p.Reached = true
@@ -153,7 +153,7 @@ func isBackendsChoice(h *adminv1.Hop, p *adminv1.ConnectionPath, r Request) bool
 		// A mock can return an error status on purpose.
 		return p.GetRefusal() == nil && !strings.Contains(h.GetDetail(), "turns the backend's status")
 	case hopkind.Method, reach.KindRule:
-		return strings.Contains(r.method.Path, "{") || r.method.Verb == "ANY"
+		return strings.Contains(r.Method.Path, "{") || r.Method.Verb == "ANY"
 	case hopkind.Validator:
 		return true
 	case hopkind.Permission:
@@ -163,4 +163,18 @@ func isBackendsChoice(h *adminv1.Hop, p *adminv1.ConnectionPath, r Request) bool
 	}
 	// An instance has no virtual machine, so its program runs only if the user starts it.
 	return asksForCredentials(h, p) || strings.Contains(h.GetDetail(), reach.NoProgram)
+}
+
+// Along returns a copy of the attempt that one of its paths explains.
+func (a *Attempt) Along(p *Path) *Attempt {
+	trace := *a.Trace
+	trace.Path = p
+	copied := *a
+	copied.Trace = &trace
+	return &copied
+}
+
+// LacksProgram reports whether the path ends at an instance at which no program runs.
+func (p *Path) LacksProgram() bool {
+	return slices.ContainsFunc(p.GetHops(), func(h *adminv1.Hop) bool { return strings.Contains(h.GetDetail(), reach.NoProgram) })
 }

@@ -15,46 +15,46 @@ import (
 // Internet identifies the internet, both as a network and as the client of a trace.
 const Internet = "internet"
 
-type callerKind string
+type CallerKind string
 
 const (
-	kindVPC      callerKind = "vpc"
-	kindFunction callerKind = "function"
-	kindInstance callerKind = "instance"
-	// kindInterface is a network interface that the user has created, and that no instance uses.
-	kindInterface callerKind = "interface"
-	kindInternet  callerKind = Internet
+	KindVPC      CallerKind = "vpc"
+	KindFunction CallerKind = "function"
+	KindInstance CallerKind = "instance"
+	// KindInterface is a network interface that the user has created, and that no instance uses.
+	KindInterface CallerKind = "interface"
+	KindInternet  CallerKind = Internet
 )
 
-// caller is something that can send requests.
-type caller struct {
-	kind callerKind
+// Caller is something that can send requests.
+type Caller struct {
+	Kind CallerKind
 	// id is the name of the caller's clients in a trace.
 	id    string
 	label string
-	// vpc is nil for a caller on the internet.
-	vpc *statev1.Record
+	// VPC is nil for a caller on the internet.
+	VPC *statev1.Record
 	// clients returns the places from which the caller sends. A VPC has several.
-	clients func() []*client
+	clients func() []*Client
 	// connected holds the IDs of the VPCs to which the caller may have a route.
 	connected map[string]bool
 	// reachesOtherAccounts is set if the caller may have a route to an endpoint that is not visible.
 	reachesOtherAccounts bool
 }
 
-func (c *caller) String() string { return strings.TrimSpace(string(c.kind) + " " + c.label) }
+func (c *Caller) String() string { return strings.TrimSpace(string(c.Kind) + " " + c.label) }
 
-// networkID returns the ID of the caller's VPC, or Internet.
-func (c *caller) networkID() string { return cmp.Or(c.vpc.GetKey().GetId(), Internet) }
+// NetworkID returns the ID of the caller's VPC, or Internet.
+func (c *Caller) NetworkID() string { return cmp.Or(c.VPC.GetKey().GetId(), Internet) }
 
-// client is one place from which a caller can send requests.
-type client struct {
-	Client
-	caller *caller
-	// ranges holds the client's possible addresses.
-	ranges []string
-	// zone is the availability zone of a VPC's client.
-	zone string
+// Client is one place from which a caller can send requests.
+type Client struct {
+	Sender
+	Caller *Caller
+	// Ranges holds the client's possible addresses.
+	Ranges []string
+	// Zone is the availability zone of a VPC's client.
+	Zone string
 	// role is nil for a client without credentials.
 	role *role
 	// reachable returns the endpoints and the listeners to which the client can connect.
@@ -62,51 +62,51 @@ type client struct {
 }
 
 // readCallers returns the VPCs, followed by the other callers and the internet.
-func (s *survey) readCallers() []*caller {
-	var callers []*caller
+func (s *Survey) readCallers() []*Caller {
+	var callers []*Caller
 	subnets := map[string]*ec2v1.Subnet{}
 	for _, r := range s.labels.resources[label.Subnet] {
 		subnets[r.ID] = r.Record.GetSubnet()
 	}
 	for _, r := range s.labels.resources[label.VPC] {
-		c := s.newCaller(kindVPC, s.labels.of(r.ID), r.ID)
+		c := s.newCaller(KindVPC, s.labels.of(r.ID), r.ID)
 		c.id = r.ID
-		c.clients = sync.OnceValue(func() []*client { return s.clientsOfVPC(c) })
+		c.clients = sync.OnceValue(func() []*Client { return s.clientsOfVPC(c) })
 		callers = append(callers, c)
 	}
-	add := func(kind callerKind, name, vpc string, one *client) {
+	add := func(kind CallerKind, name, vpc string, one *Client) {
 		c := s.newCaller(kind, name, vpc)
 		c.id = one.Name
-		clients := []*client{s.place(one, c)}
-		c.clients = func() []*client { return clients }
+		clients := []*Client{s.place(one, c)}
+		c.clients = func() []*Client { return clients }
 		callers = append(callers, c)
 	}
 	for _, r := range s.labels.resources[label.Function] {
 		cfg := r.Record.GetFunction().GetConfiguration()
-		one := &client{Client: Client{Name: r.ID}, role: s.readRole(cfg.GetRole())}
+		one := &Client{Sender: Sender{Name: r.ID}, role: s.readRole(cfg.GetRole())}
 		for _, id := range cfg.GetVpcConfig().GetSubnetIds() {
-			one.ranges = append(one.ranges, cmp.Or(subnets[id].GetCidrBlock(), "0.0.0.0/0"))
+			one.Ranges = append(one.Ranges, cmp.Or(subnets[id].GetCidrBlock(), "0.0.0.0/0"))
 		}
-		add(kindFunction, s.labels.of(r.ID), cfg.GetVpcConfig().GetVpcId(), one)
+		add(KindFunction, s.labels.of(r.ID), cfg.GetVpcConfig().GetVpcId(), one)
 	}
 	for _, r := range s.labels.resources[label.Instance] {
 		instance := r.Record.GetInstance().GetInstance()
-		one := &client{Client: Client{Name: r.ID}, role: s.readRole(s.InstanceRole(s.View, r.Record))}
-		one.ranges = []string{hostRange(instance.GetPrivateIpAddress())}
+		one := &Client{Sender: Sender{Name: r.ID}, role: s.readRole(s.InstanceRole(s.View, r.Record))}
+		one.Ranges = []string{hostRange(instance.GetPrivateIpAddress())}
 		if instance.GetState().GetName() == "running" {
-			add(kindInstance, s.labels.of(r.ID), instance.GetVpcId(), one)
+			add(KindInstance, s.labels.of(r.ID), instance.GetVpcId(), one)
 		}
 	}
 	for r := range s.View.All(statev1.Type_TYPE_NETWORK_INTERFACE) {
-		if eni := r.GetNetworkInterface(); s.isVisible(r) && isSpareInterface(eni) {
-			one := &client{Client: Client{Name: eni.GetNetworkInterfaceId()}, ranges: []string{hostRange(eni.GetPrivateIpAddress())}}
-			add(kindInterface, cmp.Or(tagValue(eni, "Name"), eni.GetPrivateIpAddress()), eni.GetVpcId(), one)
+		if eni := r.GetNetworkInterface(); s.IsVisible(r) && isSpareInterface(eni) {
+			one := &Client{Sender: Sender{Name: eni.GetNetworkInterfaceId()}, Ranges: []string{hostRange(eni.GetPrivateIpAddress())}}
+			add(KindInterface, cmp.Or(tagValue(eni, "Name"), eni.GetPrivateIpAddress()), eni.GetVpcId(), one)
 		}
 	}
-	add(kindInternet, "", "", &client{Client: Client{Name: Internet}})
-	order := []callerKind{kindVPC, kindFunction, kindInstance, kindInterface, kindInternet}
-	sortBy(callers, func(c *caller) string { return c.label })
-	sortBy(callers, func(c *caller) int { return slices.Index(order, c.kind) })
+	add(KindInternet, "", "", &Client{Sender: Sender{Name: Internet}})
+	order := []CallerKind{KindVPC, KindFunction, KindInstance, KindInterface, KindInternet}
+	sortBy(callers, func(c *Caller) string { return c.label })
+	sortBy(callers, func(c *Caller) int { return slices.Index(order, c.Kind) })
 	return callers
 }
 
@@ -127,31 +127,31 @@ func tagValue(eni *ec2v1.NetworkInterface, key string) string {
 }
 
 // newCaller returns a caller without clients.
-func (s *survey) newCaller(kind callerKind, name, vpc string) *caller {
-	c := &caller{kind: kind, label: name}
+func (s *Survey) newCaller(kind CallerKind, name, vpc string) *Caller {
+	c := &Caller{Kind: kind, label: name}
 	if vpc == "" {
 		return c
 	}
-	c.vpc = s.View.Find(statev1.Type_TYPE_VPC, "", vpc)
+	c.VPC = s.View.Find(statev1.Type_TYPE_VPC, "", vpc)
 	c.connected = map[string]bool{vpc: true}
-	for _, other := range reach.Connected(s.View, c.vpc.GetKey()) {
+	for _, other := range reach.Connected(s.View, c.VPC.GetKey()) {
 		c.connected[other.GetKey().GetId()] = true
-		c.reachesOtherAccounts = c.reachesOtherAccounts || !s.isVisible(other)
+		c.reachesOtherAccounts = c.reachesOtherAccounts || !s.IsVisible(other)
 	}
 	return c
 }
 
 // place completes a client of a caller.
-func (s *survey) place(one *client, c *caller) *client {
-	one.caller = c
-	one.reachable = sync.OnceValue(func() *reachable { return s.reachableFrom(one.Client, c.connected) })
+func (s *Survey) place(one *Client, c *Caller) *Client {
+	one.Caller = c
+	one.reachable = sync.OnceValue(func() *reachable { return s.reachableFrom(one.Sender, c.connected) })
 	return one
 }
 
 // clientsOfVPC returns a new client with the default security group in each subnet. They are followed by the clients
 // with other security groups that can connect where the default group cannot.
-func (s *survey) clientsOfVPC(c *caller) []*client {
-	vpc := c.networkID()
+func (s *Survey) clientsOfVPC(c *Caller) []*Client {
+	vpc := c.NetworkID()
 	var groups []string
 	for _, r := range s.labels.resources[label.SecurityGroup] {
 		if g := r.Record.GetSecurityGroup().GetGroup(); g.GetVpcId() == vpc && g.GetGroupName() != "default" {
@@ -159,15 +159,15 @@ func (s *survey) clientsOfVPC(c *caller) []*client {
 		}
 	}
 	sortBy(groups, s.labels.of)
-	var plain, withGroups []*client
+	var plain, withGroups []*Client
 	for _, r := range s.labels.resources[label.Subnet] {
 		subnet := r.Record.GetSubnet()
 		if subnet.GetVpcId() != vpc || subnet.GetCidrBlock() == "" {
 			continue
 		}
-		newClient := func(groups ...string) *client {
-			one := &client{Client: Client{Name: vpc, Subnet: r.ID, Groups: groups}, ranges: []string{subnet.GetCidrBlock()}}
-			one.zone = subnet.GetAvailabilityZone()
+		newClient := func(groups ...string) *Client {
+			one := &Client{Sender: Sender{Name: vpc, Subnet: r.ID, Groups: groups}, Ranges: []string{subnet.GetCidrBlock()}}
+			one.Zone = subnet.GetAvailabilityZone()
 			return s.place(one, c)
 		}
 		usual := newClient()
@@ -176,7 +176,7 @@ func (s *survey) clientsOfVPC(c *caller) []*client {
 			withGroups = append(withGroups, clientsWithGroups(usual, groups, newClient)...)
 		}
 	}
-	sortBy(plain, func(one *client) string { return s.labels.of(one.Subnet) })
+	sortBy(plain, func(one *Client) string { return s.labels.of(one.Subnet) })
 	return append(plain, withGroups...)
 }
 
@@ -185,7 +185,7 @@ const maxGroups = 5
 
 // clientsWithGroups returns the clients with one of the groups whose connections differ from those of the usual client.
 // If there is none, it tries several groups together: one may allow the egress, and another may be admitted.
-func clientsWithGroups(usual *client, groups []string, newClient func(...string) *client) (clients []*client) {
+func clientsWithGroups(usual *Client, groups []string, newClient func(...string) *Client) (clients []*Client) {
 	add := func(groups ...string) {
 		one := newClient(groups...)
 		if r := one.reachable(); !r.isEmpty() && r.summary != usual.reachable().summary {
@@ -202,9 +202,41 @@ func clientsWithGroups(usual *client, groups []string, newClient func(...string)
 }
 
 // endpointPolicies returns the policies of the endpoints that the client reaches, in lower case.
-func (c *client) endpointPolicies() (text string) {
+func (c *Client) endpointPolicies() (text string) {
 	for _, e := range c.reachable().endpoints {
 		text += strings.ToLower(e.policy)
 	}
 	return text
+}
+
+// Reaches reports whether the client can connect to an endpoint.
+func (c *Client) Reaches(e *Endpoint) bool { return slices.Contains(c.reachable().endpoints, e) }
+
+// IsBackend reports whether a client is a function that an API invokes, or an instance behind a load balancer.
+func (s *Survey) IsBackend(c *Client) bool {
+	if c.Caller.Kind == KindFunction {
+		return slices.ContainsFunc(s.APIs, func(a *API) bool {
+			return slices.ContainsFunc(a.stages(), func(one *Stage) bool { return one.invokes(c.Name) })
+		})
+	}
+	for r := range s.View.All(statev1.Type_TYPE_TARGET_GROUP) {
+		for _, target := range r.GetTargetGroup().GetTargets() {
+			if target.GetId() == c.Name || slices.Contains(c.Ranges, hostRange(target.GetId())) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (s *Stage) invokes(function string) bool {
+	names := func(uri string) bool {
+		return strings.Contains(uri, function+"/") || strings.Contains(uri, function+":")
+	}
+	for _, authorizer := range s.Deployments[0].GetAuthorizers() {
+		if names(authorizer.GetAuthorizerUri()) {
+			return true
+		}
+	}
+	return s.hasMethod(func(m DeployedMethod) bool { return names(m.GetMethodIntegration().GetUri()) })
 }

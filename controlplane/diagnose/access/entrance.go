@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/diagnose/internal/distinct"
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/internal/aws/partition"
 	"github.com/posternhq/postern/internal/pattern"
@@ -37,7 +38,7 @@ const (
 )
 
 // simplifiedFor leaves out what no policy tests, so that most entrances of a stage are equal.
-func (e entrance) simplifiedFor(s *stage) entrance {
+func (e entrance) simplifiedFor(s *Stage) entrance {
 	tests := func(keys string) bool {
 		return s.mentions(keys) || strings.Contains(strings.ToLower(e.endpointPolicy), keys)
 	}
@@ -61,7 +62,7 @@ func (e entrance) simplifiedFor(s *stage) entrance {
 }
 
 // keyFor returns a text that is equal for entrances that the policies cannot tell apart.
-func (e entrance) keyFor(s *stage) string {
+func (e entrance) keyFor(s *Stage) string {
 	if ranges := e.condition["IpAddress"][policy.KeyVpcSourceIP.String()]; ranges != nil {
 		return fmt.Sprint(e.context, "addresses", addressClass(ranges, s.policyText+strings.ToLower(e.endpointPolicy)), e.endpointPolicy)
 	}
@@ -69,10 +70,10 @@ func (e entrance) keyFor(s *stage) string {
 }
 
 // privateEntrances returns the ways in which a client's requests can arrive at a private API.
-func (s *survey) privateEntrances(c *client, a *api) (all []entrance) {
+func (s *Survey) privateEntrances(c *Client, a *API) (all []entrance) {
 	for _, e := range c.reachable().endpoints {
 		if e.serves(a) {
-			all = append(all, s.directEntrance(e, c.ranges...))
+			all = append(all, s.directEntrance(e, c.Ranges...))
 		}
 	}
 	for _, l := range c.reachable().listeners {
@@ -85,14 +86,14 @@ func (s *survey) privateEntrances(c *client, a *api) (all []entrance) {
 			}
 		}
 	}
-	if c.caller.reachesOtherAccounts {
+	if c.Caller.reachesOtherAccounts {
 		all = append(all, s.foreignEntrance())
 	}
 	return all
 }
 
 // anyEndpoint stands for all endpoints of all accounts.
-func (s *survey) anyEndpoint() entrance {
+func (s *Survey) anyEndpoint() entrance {
 	e := entrance{context: map[string]policy.Values{}}
 	if cmp.Or(s.View.Settings().GetSourceIpOnPrivate(), "absent") == "absent" {
 		e.context[policy.KeySourceIP.String()] = policy.Values{}
@@ -100,30 +101,30 @@ func (s *survey) anyEndpoint() entrance {
 	return e
 }
 
-func (s *survey) endpointEntrance(e *endpoint) entrance {
+func (s *Survey) endpointEntrance(e *Endpoint) entrance {
 	through := s.anyEndpoint()
 	through.endpointPolicy = e.policy
 	maps.Copy(through.context, map[string]policy.Values{
 		policy.KeySourceVpce.String():   {e.GetVpcEndpointId()},
 		policy.KeySourceVpc.String():    {e.GetVpcId()},
-		policy.KeySourceVpcARN.String(): {partition.ARN("ec2", e.key.GetRegion(), e.key.GetAccount(), "vpc/"+e.GetVpcId())},
+		policy.KeySourceVpcARN.String(): {partition.ARN("ec2", e.Key.GetRegion(), e.Key.GetAccount(), "vpc/"+e.GetVpcId())},
 	})
 	return through
 }
 
 // directEntrance stands for the requests that clients in some address ranges send straight to an endpoint.
-func (s *survey) directEntrance(e *endpoint, ranges ...string) entrance {
+func (s *Survey) directEntrance(e *Endpoint, ranges ...string) entrance {
 	direct := s.endpointEntrance(e)
 	direct.condition = map[string]map[string][]string{"IpAddress": {policy.KeyVpcSourceIP.String(): ranges}}
 	return direct
 }
 
 // foreignEntrance stands for all endpoints that are not visible.
-func (s *survey) foreignEntrance() entrance {
+func (s *Survey) foreignEntrance() entrance {
 	own := map[string][]string{}
 	for _, e := range s.network.endpoints {
 		own[policy.KeySourceVpce.String()] = append(own[policy.KeySourceVpce.String()], e.GetVpcEndpointId())
-		own[policy.KeySourceVpc.String()] = appendDistinct(own[policy.KeySourceVpc.String()], e.GetVpcId())
+		own[policy.KeySourceVpc.String()] = distinct.Append(own[policy.KeySourceVpc.String()], e.GetVpcId())
 	}
 	e := s.anyEndpoint()
 	if len(own) > 0 {
@@ -140,7 +141,7 @@ var strangersKeys = map[string]policy.Values{
 }
 
 // strangersEntrance stands for the endpoints that no policy names.
-func (s *survey) strangersEntrance() entrance {
+func (s *Survey) strangersEntrance() entrance {
 	e := s.anyEndpoint()
 	maps.Copy(e.context, strangersKeys)
 	return e
@@ -156,13 +157,13 @@ func publicEntrance() entrance {
 
 // openings finds out what the policies of one stage let through.
 type openings struct {
-	stage *stage
+	stage *Stage
 	known map[openingKey]opening
 	// roleExamples holds the results of examplesFor, by the role's ARN.
 	roleExamples map[string][]Request
 }
 
-func newOpenings(s *stage) *openings {
+func newOpenings(s *Stage) *openings {
 	return &openings{stage: s, known: map[openingKey]opening{}, roleExamples: map[string][]Request{}}
 }
 
@@ -180,14 +181,14 @@ func (o *openings) classOf(r Request, e entrance) string {
 	if e.endpointPolicy != "" {
 		// A policy that cannot be read is nil.
 		if parsed, _ := policy.Parse([]byte(e.endpointPolicy)); namesMethods(parsed) {
-			return r.key()
+			return r.Key()
 		}
 	}
-	for _, d := range o.stage.deployments {
+	for _, d := range o.stage.Deployments {
 		if namesMethods(d.policy) {
-			return r.key()
+			return r.Key()
 		}
-		m, _ := d.methodOf(r)
+		m, _ := d.MethodOf(r)
 		class += " " + m.GetAuthorizationType()
 	}
 	return class
@@ -219,7 +220,7 @@ func (o *openings) of(r Request, entrances []entrance) (all opening) {
 	for _, e := range entrances {
 		e = e.simplifiedFor(o.stage)
 		key := openingKey{entrance: e.keyFor(o.stage)}
-		if r.verb != "" {
+		if r.Verb != "" {
 			key.methods = o.classOf(r, e)
 		}
 		one, isKnown := o.known[key]
@@ -233,15 +234,15 @@ func (o *openings) of(r Request, entrances []entrance) (all opening) {
 }
 
 func (o *openings) search(r Request, e entrance) (all opening) {
-	for _, d := range o.stage.deployments {
-		methods := d.methods
-		if r.verb != "" {
-			m, isDeployed := d.methodOf(r)
+	for _, d := range o.stage.Deployments {
+		methods := d.Methods
+		if r.Verb != "" {
+			m, isDeployed := d.MethodOf(r)
 			if !isDeployed {
 				continue
 			}
-			m.Verb = r.verb
-			methods = []deployedMethod{m}
+			m.Verb = r.Verb
+			methods = []DeployedMethod{m}
 		}
 		one := openingOf(d.policy, methods, o.stage.arn, e)
 		if d.GetRestApi().GetDisableExecuteApiEndpoint() {

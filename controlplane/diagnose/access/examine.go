@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/diagnose/internal/distinct"
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
 )
@@ -16,45 +17,15 @@ const maxTraces = 3000
 // ResolvesToEndpoint occurs in the detail of a name's hop if the address belongs to an endpoint.
 const ResolvesToEndpoint = " of vpce-"
 
-// stageResult holds the results of all clients at one stage.
-type stageResult struct {
-	*stage
-	openings *openings
-	clients  []clientAtStage
-	// backends holds, by Request.key, the attempts that show the backends of methods that need credentials.
-	backends map[string][]*attempt
-	// variants holds, by Request.key, the attempts that select a method's other request templates and listener rules.
-	variants map[string][]*attempt
-	// applicableRules holds the listener rules that some of the stage's requests may meet.
-	applicableRules map[listenerRule]bool
-}
-
-type clientAtStage struct {
-	*client
-	*clientResult
-}
-
-// clientResult holds the results of one client, or of several that are alike.
-type clientResult struct {
-	// tallies holds the evidence for each of the stage's requests, by Request.key.
-	tallies map[string]*tally
-	// attempts holds the best attempt of each request that was tried.
-	attempts []*attempt
-	// byName holds one attempt for each of the stage's names, if the client gets through by any name.
-	byName []*attempt
-	// ofFrontRules holds the attempts for the listener rules in front of the API, and diverted the ones that such a rule
-	// keeps from their method.
-	ofFrontRules, diverted []*attempt
-}
-
-func (s *survey) examineStages(a *api) ([]*stageResult, error) {
-	var results []*stageResult
+func (s *Survey) examineStages(a *API) ([]*StageResult, error) {
+	var results []*StageResult
 	for _, one := range a.stages() {
-		result := &stageResult{
-			stage:    one,
+		result := &StageResult{
+			Stage:    one,
+			survey:   s,
 			openings: newOpenings(one),
-			backends: map[string][]*attempt{},
-			variants: map[string][]*attempt{},
+			backends: map[string][]*Attempt{},
+			variants: map[string][]*Attempt{},
 
 			applicableRules: map[listenerRule]bool{},
 		}
@@ -68,46 +39,46 @@ func (s *survey) examineStages(a *api) ([]*stageResult, error) {
 	return results, nil
 }
 
-func (s *survey) examineCaller(result *stageResult, c *caller) error {
-	shared := map[string]*clientResult{}
+func (s *Survey) examineCaller(result *StageResult, c *Caller) error {
+	shared := map[string]*ClientResult{}
 	for _, one := range c.clients() {
-		if len(one.Groups) > 0 && !result.api.isPrivate {
+		if len(one.Groups) > 0 && !result.API.IsPrivate {
 			continue
 		}
-		key := likeness(one, result.stage)
+		key := likeness(one, result.Stage)
 		if shared[key] == nil {
-			e := &examination{survey: s, stage: result, client: one, result: &clientResult{tallies: map[string]*tally{}}}
+			e := &examination{Survey: s, stage: result, client: one, result: &ClientResult{tallies: map[string]*tally{}}}
 			if err := e.run(); err != nil {
 				return err
 			}
 			shared[key] = e.result
 		}
-		result.clients = append(result.clients, clientAtStage{one, shared[key]})
+		result.Clients = append(result.Clients, ClientAtStage{one, shared[key]})
 	}
 	return nil
 }
 
 // likeness returns a text that is equal for the clients of one caller that a stage cannot tell apart.
-func likeness(c *client, s *stage) string {
+func likeness(c *Client, s *Stage) string {
 	r := c.reachable()
-	testsAddress := func(e *endpoint) bool { return strings.Contains(strings.ToLower(e.policy), sourceAddressKeys) }
+	testsAddress := func(e *Endpoint) bool { return strings.Contains(strings.ToLower(e.policy), sourceAddressKeys) }
 	othersSeeAddress := slices.ContainsFunc(r.endpoints, testsAddress) ||
 		slices.ContainsFunc(r.listeners, func(l *listener) bool { return l.testsAddress })
 	switch {
-	case !s.api.isPrivate || c.caller.reachesOtherAccounts || othersSeeAddress:
-		return fmt.Sprint(c.Client)
+	case !s.API.IsPrivate || c.Caller.reachesOtherAccounts || othersSeeAddress:
+		return fmt.Sprint(c.Sender)
 	case s.mentions(sourceAddressKeys) && !r.isEmpty():
-		return r.summary + addressClass(c.ranges, s.policyText)
+		return r.summary + addressClass(c.Ranges, s.policyText)
 	}
 	return r.summary
 }
 
 // examination tries the requests of one client to one stage.
 type examination struct {
-	*survey
-	stage  *stageResult
-	client *client
-	result *clientResult
+	*Survey
+	stage  *StageResult
+	client *Client
+	result *ClientResult
 	// names holds the names that may lead to the API. Each dry run removes the names that cannot.
 	names                 []Name
 	entrances             []entrance
@@ -119,9 +90,9 @@ type examination struct {
 }
 
 func (e *examination) run() error {
-	requests := e.stage.requests
+	requests := e.stage.Requests
 	for _, r := range requests {
-		e.result.tallies[r.key()] = &tally{}
+		e.result.tallies[r.Key()] = &tally{}
 	}
 	e.unasked = slices.Clone(e.SilentEdges)
 	err := e.tryRequests(requests)
@@ -144,7 +115,7 @@ func (e *examination) tryRequests(requests []Request) error {
 	}
 	open := e.stage.openings.ofStage(e.entrances...)
 	if open.closed() && !first.passes() {
-		e.result.attempts = append(e.result.attempts, first)
+		e.result.Attempts = append(e.result.Attempts, first)
 		for _, t := range e.result.tallies {
 			t.add(first, open)
 		}
@@ -182,19 +153,19 @@ func (e *examination) continues() bool {
 }
 
 // findEntrances tries a first request, and finds the ways in which the client's requests arrive at the API.
-func (e *examination) findEntrances(r Request) (*attempt, error) {
-	a := e.stage.api
-	e.names = slices.Clone(e.stage.names)
-	if a.isPrivate {
-		e.names = append(e.names, e.client.reachable().names(e.stage.stage)...)
+func (e *examination) findEntrances(r Request) (*Attempt, error) {
+	a := e.stage.API
+	e.names = slices.Clone(e.stage.Names)
+	if a.IsPrivate {
+		e.names = append(e.names, e.client.reachable().names(e.stage.Stage)...)
 		e.entrances = e.privateEntrances(e.client, a)
 	}
 	first, err := e.try(r)
 	switch {
 	case first == nil:
-	case !a.isPrivate && (len(e.names) > 0 || e.defaultNameUnresolved):
+	case !a.IsPrivate && (len(e.names) > 0 || e.defaultNameUnresolved):
 		e.entrances = []entrance{publicEntrance()}
-	case len(e.entrances) == 0 && first.enters():
+	case len(e.entrances) == 0 && first.Enters():
 		// A name leads to an endpoint by a way that is not visible.
 		e.entrances = []entrance{{}}
 	}
@@ -202,17 +173,17 @@ func (e *examination) findEntrances(r Request) (*attempt, error) {
 }
 
 // record adds an attempt to the tally of its method.
-func (e *examination) record(a *attempt) error {
-	if a.request.method == (Method{}) {
+func (e *examination) record(a *Attempt) error {
+	if a.Request.Method == (Method{}) {
 		return e.recordExample(a)
 	}
-	t := e.result.tallies[a.request.key()]
-	e.result.attempts = append(e.result.attempts, a)
+	t := e.result.tallies[a.Request.Key()]
+	e.result.Attempts = append(e.result.Attempts, a)
 	if a.passes() {
 		t.add(a, opening{})
 		return e.tryVariants(a)
 	}
-	open, err := e.narrowToRole(e.stage.openings.of(a.request, e.entrances), a)
+	open, err := e.narrowToRole(e.stage.openings.of(a.Request, e.entrances), a)
 	if err != nil {
 		return err
 	}
@@ -220,7 +191,7 @@ func (e *examination) record(a *attempt) error {
 		if err := e.tryBackend(a); err != nil {
 			return err
 		}
-		if admitted := e.stage.backends[a.request.key()]; len(admitted) > 0 && admitted[0].stoppedAt() == hopkind.Throttle {
+		if admitted := e.stage.backends[a.Request.Key()]; len(admitted) > 0 && admitted[0].StoppedAt() == hopkind.Throttle {
 			// Credentials would not help, and the limit is the same for every client.
 			a.Trace = admitted[0].Trace
 			open = opening{}
@@ -231,32 +202,32 @@ func (e *examination) record(a *attempt) error {
 }
 
 // recordExample is like record, for an example of a policy. Such a request need not match any method.
-func (e *examination) recordExample(a *attempt) error {
+func (e *examination) recordExample(a *Attempt) error {
 	matched := a.matchedMethod()
-	i := slices.IndexFunc(e.stage.requests, func(r Request) bool { return r.key() == matched })
-	if i < 0 || !a.passes() && a.stoppedAt() != hopkind.Policies {
+	i := slices.IndexFunc(e.stage.Requests, func(r Request) bool { return r.Key() == matched })
+	if i < 0 || !a.passes() && a.StoppedAt() != hopkind.Policies {
 		return nil
 	}
 	if a.Path.Verdict == BackendFails && e.result.tallies[matched].passed != nil {
 		// The example concerns the policies. The method's own attempts show the backend.
 		return nil
 	}
-	open, err := e.narrowToRole(e.stage.openings.of(e.stage.requests[i], e.entrances), a)
+	open, err := e.narrowToRole(e.stage.openings.of(e.stage.Requests[i], e.entrances), a)
 	e.result.tallies[matched].add(a, open)
 	return err
 }
 
 // narrowToRole closes an opening for credentials if the policies refuse a request even with the signature of the client's
 // role. A function or an instance has nothing else to sign with.
-func (e *examination) narrowToRole(open opening, a *attempt) (opening, error) {
-	if !open.withCredentials || e.client.role == nil || !a.isRefusedByPolicies() {
+func (e *examination) narrowToRole(open opening, a *Attempt) (opening, error) {
+	if !open.withCredentials || e.client.role == nil || !a.IsRefusedByPolicies() {
 		return open, nil
 	}
 	// A trace signs by itself only if the method requires a signature.
 	if isSigned := strings.HasPrefix(a.Path.Reason.GetSubject(), "arn:"); !isSigned {
-		request := a.request
+		request := a.Request
 		request.signer = e.client.role.arn
-		if signed, err := e.trace(a.name, request); signed == nil || !signed.isRefusedByPolicies() {
+		if signed, err := e.trace(a.Name, request); signed == nil || !signed.IsRefusedByPolicies() {
 			return open, err
 		}
 	}
@@ -265,19 +236,19 @@ func (e *examination) narrowToRole(open opening, a *attempt) (opening, error) {
 }
 
 // tryBackend follows a request that lacks credentials as if it had them: to the authorizer's function, and to the backend.
-func (e *examination) tryBackend(refused *attempt) error {
-	key := refused.request.key()
+func (e *examination) tryBackend(refused *Attempt) error {
+	key := refused.Request.Key()
 	if e.stage.backends[key] != nil {
 		return nil
 	}
-	admitted := refused.request
+	admitted := refused.Request
 	admitted.admitted = true
 	requests := []Request{admitted}
-	if withToken, hasAuthorizer := e.stage.withIdentitySources(refused.request); hasAuthorizer {
+	if withToken, hasAuthorizer := e.stage.withIdentitySources(refused.Request); hasAuthorizer {
 		requests = append(requests, withToken)
 	}
 	for _, r := range requests {
-		a, err := e.trace(refused.name, r)
+		a, err := e.trace(refused.Name, r)
 		if err != nil {
 			return err
 		}
@@ -293,9 +264,9 @@ func (e *examination) tryBackend(refused *attempt) error {
 
 // tryVariants repeats an attempt that reaches its integration: with each further content type that has a template, and for
 // each rule of the load balancers that it may meet. One client's attempts suffice, because the backend treats all alike.
-func (e *examination) tryVariants(first *attempt) error {
-	r := first.request
-	if _, isTried := e.stage.variants[r.key()]; isTried {
+func (e *examination) tryVariants(first *Attempt) error {
+	r := first.Request
+	if _, isTried := e.stage.variants[r.Key()]; isTried {
 		return nil
 	}
 	var requests []Request
@@ -304,7 +275,7 @@ func (e *examination) tryVariants(first *attempt) error {
 	}
 	// intended holds, by a request's index, the rule that the request is made for.
 	intended := map[int]listenerRule{}
-	if first.ruleBehindAPI() != nil {
+	if first.RuleBehindAPI() != nil {
 		for _, rule := range e.listenerRules() {
 			for _, variant := range requestsForRule(r, rule.Rule) {
 				intended[len(requests)] = rule
@@ -312,11 +283,11 @@ func (e *examination) tryVariants(first *attempt) error {
 			}
 		}
 	}
-	var attempts []*attempt
+	var attempts []*Attempt
 	for i, variant := range requests {
 		// The policies and the validator have judged the first request, and may refuse a variant.
 		variant.admitted = true
-		a, err := e.trace(first.name, variant)
+		a, err := e.trace(first.Name, variant)
 		if err != nil {
 			return err
 		}
@@ -325,20 +296,20 @@ func (e *examination) tryVariants(first *attempt) error {
 		}
 		attempts = append(attempts, a)
 		// If the variant has left the usual rule, similar requests may meet the intended rule even if this one has not.
-		leftUsualRule := a.ruleBehindAPI().GetSubject() != first.ruleBehindAPI().GetSubject()
+		leftUsualRule := a.RuleBehindAPI().GetSubject() != first.RuleBehindAPI().GetSubject()
 		if rule, isForRule := intended[i]; isForRule && leftUsualRule && !rule.testsHost() {
 			e.stage.applicableRules[rule] = true
 		}
 	}
-	e.stage.variants[r.key()] = attempts
+	e.stage.variants[r.Key()] = attempts
 	return nil
 }
 
 // withIdentitySources adds the parameters that the Lambda authorizer of a request's method reads.
-func (s *stage) withIdentitySources(r Request) (with Request, hasAuthorizer bool) {
-	d := s.deployments[0]
-	m, _ := d.methodOf(r)
-	authorizer := d.authorizerOf(m)
+func (s *Stage) withIdentitySources(r Request) (with Request, hasAuthorizer bool) {
+	d := s.Deployments[0]
+	m, _ := d.MethodOf(r)
+	authorizer := d.AuthorizerOf(m)
 	if authorizer.GetAuthorizerUri() == "" {
 		return r, false
 	}
@@ -350,37 +321,37 @@ func (s *stage) withIdentitySources(r Request) (with Request, hasAuthorizer bool
 
 // tryEveryName finds out which of the stage's names work for a client that gets through by one of them.
 func (e *examination) tryEveryName() error {
-	i := slices.IndexFunc(e.result.attempts, func(a *attempt) bool {
-		return a.Path.enters && e.result.tallies[a.request.key()].summary().verdict.GetsThrough() || a.passes()
+	i := slices.IndexFunc(e.result.Attempts, func(a *Attempt) bool {
+		return a.Path.Enters && e.result.tallies[a.Request.Key()].summary().verdict.GetsThrough() || a.passes()
 	})
 	if i < 0 {
 		return nil
 	}
-	best := e.result.attempts[i]
+	best := e.result.Attempts[i]
 	isClosed := func(n Name) bool { return e.stage.openings.isClosed(n, e.entrances) }
-	best.nameWorks = best.passes() || !isClosed(best.name)
-	e.result.byName = []*attempt{best}
-	for _, name := range e.stage.names {
-		if name.equals(best.name) || !e.continues() {
+	best.NameWorks = best.passes() || !isClosed(best.Name)
+	e.result.ByName = []*Attempt{best}
+	for _, name := range e.stage.Names {
+		if name.equals(best.Name) || !e.continues() {
 			continue
 		}
-		a, err := e.trace(name, e.requestBelow(name, best.request))
+		a, err := e.trace(name, e.requestBelow(name, best.Request))
 		if err != nil {
 			return err
 		}
 		if a == nil {
 			continue
 		}
-		a.nameWorks = a.passes() || a.isRefusedCaller() && a.Path.Verdict == best.Path.Verdict && !isClosed(name)
-		e.result.byName = append(e.result.byName, a)
+		a.NameWorks = a.passes() || a.isRefusedCaller() && a.Path.Verdict == best.Path.Verdict && !isClosed(name)
+		e.result.ByName = append(e.result.ByName, a)
 	}
 	return e.tryStandbys()
 }
 
 // requestBelow returns a request whose path a name can lead to. It prefers the given request.
 func (e *examination) requestBelow(name Name, preferred Request) Request {
-	for _, r := range slices.Concat([]Request{preferred}, e.stage.requests) {
-		if strings.HasPrefix(name.pathFor(r), name.keptPath) {
+	for _, r := range slices.Concat([]Request{preferred}, e.stage.Requests) {
+		if strings.HasPrefix(name.PathFor(r), name.keptPath) {
 			return r
 		}
 	}
@@ -388,12 +359,12 @@ func (e *examination) requestBelow(name Name, preferred Request) Request {
 }
 
 // trace returns the attempt of a request under one name. It returns nil if the request cannot be traced.
-func (e *examination) trace(name Name, r Request) (*attempt, error) {
+func (e *examination) trace(name Name, r Request) (*Attempt, error) {
 	e.traces++
-	t, err := e.explainExample(r).Trace(e.stage.api.id, e.client.Client, name, r)
+	t, err := e.explainExample(r).Trace(e.stage.API.ID, e.client.Sender, name, r)
 	if err == nil {
-		e.unasked = appendDistinct(e.unasked, t.unaskedEdges()...)
-		return &attempt{Trace: t, client: e.client, stage: e.stage.stage, name: name, request: r}, nil
+		e.unasked = distinct.Append(e.unasked, t.unaskedEdges()...)
+		return &Attempt{Trace: t, Client: e.client, Stage: e.stage.Stage, Name: name, Request: r}, nil
 	}
 	refusal := apierr.FromGRPC(err)
 	if refusal.Kind == apierr.KindUnavailable || refusal.Kind == apierr.KindInternal {
@@ -404,8 +375,8 @@ func (e *examination) trace(name Name, r Request) (*attempt, error) {
 }
 
 // try returns the result of a request under the name that serves it best. It returns nil if no name can be traced.
-func (e *examination) try(r Request) (*attempt, error) {
-	var best *attempt
+func (e *examination) try(r Request) (*Attempt, error) {
+	var best *Attempt
 	var promising []Name
 	for i, name := range e.names {
 		if best != nil && e.isFinal(best) {
@@ -420,11 +391,11 @@ func (e *examination) try(r Request) (*attempt, error) {
 			promising = append(promising, name)
 			continue
 		}
-		if name.description == DefaultName && a.stoppedAt() == hopkind.Name {
+		if name.Description == DefaultName && a.StoppedAt() == hopkind.Name {
 			e.defaultNameUnresolved = true
 		}
 		// A routing rule that does not match this request may match the path of another.
-		if slices.ContainsFunc(a.Paths, e.mayLeadToAPI) || name.keptPath != "" && a.stoppedAt() == hopkind.API {
+		if slices.ContainsFunc(a.Paths, e.mayLeadToAPI) || name.keptPath != "" && a.StoppedAt() == hopkind.API {
 			promising = append(promising, name)
 		}
 		if best == nil || a.IsBetterThan(best.Trace) {
@@ -433,38 +404,38 @@ func (e *examination) try(r Request) (*attempt, error) {
 	}
 	// The name that has served this request best is likely to serve the next one.
 	if best != nil {
-		if i := slices.IndexFunc(promising, best.name.equals); i > 0 {
-			promising = slices.Insert(slices.Delete(promising, i, i+1), 0, best.name)
+		if i := slices.IndexFunc(promising, best.Name.equals); i > 0 {
+			promising = slices.Insert(slices.Delete(promising, i, i+1), 0, best.Name)
 		}
 	}
 	// If no name leads to the API, the next request still needs a reason.
-	if len(promising) > 0 || e.stage.api.isPrivate && len(e.entrances) == 0 || !e.stage.api.isPrivate && !e.defaultNameUnresolved {
+	if len(promising) > 0 || e.stage.API.IsPrivate && len(e.entrances) == 0 || !e.stage.API.IsPrivate && !e.defaultNameUnresolved {
 		e.names = promising
 	}
 	return best, nil
 }
 
 // isFinal reports whether no other name could serve a request better than that of an attempt.
-func (e *examination) isFinal(a *attempt) bool {
+func (e *examination) isFinal(a *Attempt) bool {
 	if a.Verdict.IsAdmitted() || len(e.unasked) > 0 {
 		return true
 	}
-	if !a.Path.enters || a.Verdict == Partial {
+	if !a.Path.Enters || a.Verdict == Partial {
 		return false
 	}
 	// The name decides which stage and method a request meets, and its way decides what the policies see.
 	afterMethod := []string{hopkind.Caller, hopkind.Authorizer, hopkind.APIKey, hopkind.Throttle, hopkind.Validator}
 	hasOneWay := len(e.entrances) == 1 && !e.stage.hasCustomName()
-	return slices.Contains(afterMethod, a.stoppedAt()) || a.stoppedAt() == hopkind.Policies && hasOneWay
+	return slices.Contains(afterMethod, a.StoppedAt()) || a.StoppedAt() == hopkind.Policies && hasOneWay
 }
 
 // mayLeadToAPI reports whether another request, or a client that ignores certificates, could reach the API on a path.
 func (e *examination) mayLeadToAPI(p *Path) bool {
-	if p.enters || p.Verdict != Blocked {
+	if p.Enters || p.Verdict != Blocked {
 		return true
 	}
 	toEndpoint := strings.Contains(p.GetHops()[0].GetDetail(), ResolvesToEndpoint)
-	if toEndpoint && !e.stage.api.isPrivate || p.arrives {
+	if toEndpoint && !e.stage.API.IsPrivate || p.arrives {
 		return false
 	}
 	for _, h := range p.GetHops() {
@@ -473,4 +444,23 @@ func (e *examination) mayLeadToAPI(p *Path) bool {
 		}
 	}
 	return false
+}
+
+// tryStandbys repeats the requests under names that can fail over, for every address that such a name can have.
+func (e *examination) tryStandbys() error {
+	for _, a := range e.result.ByName {
+		if !a.Name.failsOver || !a.NameWorks && !a.ReachesOtherAPI() || !e.continues() {
+			continue
+		}
+		request := a.Request
+		request.standby = true
+		standby, err := e.trace(a.Name, request)
+		if err != nil {
+			return err
+		}
+		if standby != nil && !standby.Response.GetSurvey().GetTruncated() {
+			a.Standby = standby
+		}
+	}
+	return nil
 }

@@ -27,10 +27,10 @@ var labelledKinds = []label.Kind{
 	label.VPC, label.Subnet, label.SecurityGroup, label.Instance, label.Endpoint, label.Function, label.API,
 }
 
-func newLabels(s *survey) *labels {
+func newLabels(s *Survey) *labels {
 	l := &labels{byID: map[string]string{}, inCommands: map[string]string{}, resources: map[label.Kind][]*label.Resource{}}
 	for _, kind := range labelledKinds {
-		l.resources[kind] = label.Of(s.View, kind, s.isVisible).All()
+		l.resources[kind] = label.Of(s.View, kind, s.IsVisible).All()
 		if kind != label.Subnet && kind != label.SecurityGroup {
 			l.add(l.resources[kind])
 			continue
@@ -48,7 +48,7 @@ func newLabels(s *survey) *labels {
 	l.logicalIDs = sync.OnceValue(func() map[string]string {
 		ids := map[string]string{}
 		for r := range s.View.All(statev1.Type_TYPE_STACK_RESOURCE) {
-			if resource := r.GetStackResource(); s.isVisible(r) {
+			if resource := r.GetStackResource(); s.IsVisible(r) {
 				ids[resource.GetState().GetPhysicalId()] = resource.GetLogicalId()
 			}
 		}
@@ -57,12 +57,12 @@ func newLabels(s *survey) *labels {
 	l.principals = sync.OnceValue(func() map[string]string {
 		names := map[string]string{}
 		for r := range s.View.All(statev1.Type_TYPE_ROLE) {
-			if s.isVisible(r) {
+			if s.IsVisible(r) {
 				names[r.GetRole().GetId()] = r.GetRole().GetName()
 			}
 		}
 		for r := range s.View.All(statev1.Type_TYPE_USER) {
-			if s.isVisible(r) {
+			if s.IsVisible(r) {
 				names[r.GetUser().GetId()] = r.GetUser().GetName()
 			}
 		}
@@ -164,3 +164,6 @@ func (l *labels) replaceIDs(text string) string {
 		return stable
 	})
 }
+
+// Label returns the name of a resource that is the same on every cluster, or its ID if the resource is not visible.
+func (s *Survey) Label(id string) string { return s.labels.of(id) }

@@ -4,27 +4,28 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/diagnose/internal/distinct"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
 )
 
-// linkedCall is a request that one API passes to another, through a VPC link and a load balancer.
-type linkedCall struct {
+// LinkedCall is a request that one API passes to another, through a VPC link and a load balancer.
+type LinkedCall struct {
 	// from is the stage that the client calls.
-	from *stage
-	// api, stage and method identify the method of the second API.
-	api, stage, method string
-	// needsCredentials is set if the second API checks credentials that only the client can supply.
-	needsCredentials bool
+	from *Stage
+	// API, stage and method identify the method of the second API.
+	API, Stage, Method string
+	// NeedsCredentials is set if the second API checks credentials that only the client can supply.
+	NeedsCredentials bool
 }
 
 // maxGreedyPaths limits the paths that are tried for one greedy method.
 const maxGreedyPaths = 40
 
 // findLinkedCalls returns the calls between APIs that get through.
-func (s *survey) findLinkedCalls() ([]linkedCall, error) {
-	var calls []linkedCall
-	for _, a := range s.apis {
-		if !slices.ContainsFunc(a.stages(), func(one *stage) bool { return one.hasMethod(deployedMethod.usesLink) }) {
+func (s *Survey) findLinkedCalls() ([]LinkedCall, error) {
+	var calls []LinkedCall
+	for _, a := range s.APIs {
+		if !slices.ContainsFunc(a.stages(), func(one *Stage) bool { return one.hasMethod(DeployedMethod.UsesLink) }) {
 			continue
 		}
 		results, err := a.examine()
@@ -37,80 +38,80 @@ func (s *survey) findLinkedCalls() ([]linkedCall, error) {
 				if err != nil {
 					return nil, err
 				}
-				calls = appendDistinct(calls, more...)
+				calls = distinct.Append(calls, more...)
 			}
 		}
 	}
 	return calls, nil
 }
 
-func (m deployedMethod) usesLink() bool {
+func (m DeployedMethod) UsesLink() bool {
 	return m.GetMethodIntegration().GetConnectionType() == "VPC_LINK"
 }
 
 // admittedAttempts returns, for each request, one attempt that has reached the integration.
-func (r *stageResult) admittedAttempts() (attempts []*attempt) {
+func (r *StageResult) admittedAttempts() (attempts []*Attempt) {
 	seen := map[string]bool{}
-	add := func(all []*attempt) {
+	add := func(all []*Attempt) {
 		for _, a := range all {
-			if a.passes() && !seen[a.request.key()] {
-				seen[a.request.key()] = true
+			if a.passes() && !seen[a.Request.Key()] {
+				seen[a.Request.Key()] = true
 				attempts = append(attempts, a)
 			}
 		}
 	}
-	for _, c := range r.clients {
-		add(c.attempts)
+	for _, c := range r.Clients {
+		add(c.Attempts)
 	}
-	for _, request := range r.requests {
-		add(r.backends[request.key()])
+	for _, request := range r.Requests {
+		add(r.backends[request.Key()])
 	}
 	return attempts
 }
 
 // callsBehind returns the calls to which a request leads. A greedy method can pass on any path, so the paths of the second
 // API's methods are tried too.
-func (s *survey) callsBehind(outer *attempt) ([]linkedCall, error) {
-	calls := outer.linkedCall()
-	inner := outer.hopAfter(outer.stage.api.id, hopkind.API).GetSubject()
-	i := slices.IndexFunc(s.apis, func(a *api) bool { return a.id == inner })
-	if i < 0 || !strings.HasSuffix(outer.request.method.Path, "+}") {
+func (s *Survey) callsBehind(outer *Attempt) ([]LinkedCall, error) {
+	calls := outer.LinkedCall()
+	inner := outer.hopAfter(outer.Stage.API.ID, hopkind.API).GetSubject()
+	i := slices.IndexFunc(s.APIs, func(a *API) bool { return a.ID == inner })
+	if i < 0 || !strings.HasSuffix(outer.Request.Method.Path, "+}") {
 		return calls, nil
 	}
 	var paths []string
-	for _, one := range s.apis[i].stages() {
-		for _, r := range one.requests {
-			if r.verb == outer.request.verb {
-				paths = appendDistinct(paths, r.path, "/"+one.name+r.path)
+	for _, one := range s.APIs[i].stages() {
+		for _, r := range one.Requests {
+			if r.Verb == outer.Request.Verb {
+				paths = distinct.Append(paths, r.path, "/"+one.Name+r.path)
 			}
 		}
 	}
 	for _, path := range paths[:min(len(paths), maxGreedyPaths)] {
 		next := *outer
-		next.request.path = strings.TrimSuffix(outer.request.path, "/1") + path
+		next.Request.path = strings.TrimSuffix(outer.Request.path, "/1") + path
 		var err error
-		next.Trace, err = s.explainExample(next.request).Trace(outer.stage.api.id, outer.client.Client, outer.name, next.request)
+		next.Trace, err = s.explainExample(next.Request).Trace(outer.Stage.API.ID, outer.Client.Sender, outer.Name, next.Request)
 		if err != nil {
 			return nil, err
 		}
-		calls = append(calls, next.linkedCall()...)
+		calls = append(calls, next.LinkedCall()...)
 	}
 	return calls, nil
 }
 
-// linkedCall returns the call to a second API that the attempt shows, if that API does not refuse it.
-func (a *attempt) linkedCall() []linkedCall {
-	inner := a.hopAfter(a.stage.api.id, hopkind.API).GetSubject()
+// LinkedCall returns the call to a second API that the attempt shows, if that API does not refuse it.
+func (a *Attempt) LinkedCall() []LinkedCall {
+	inner := a.hopAfter(a.Stage.API.ID, hopkind.API).GetSubject()
 	method := a.hopAfter(inner, hopkind.Method)
 	if inner == "" || !a.passes() || method == nil || method.GetUnchecked() || !method.GetPasses() {
 		return nil
 	}
-	call := linkedCall{from: a.stage, api: inner, stage: a.hopAfter(inner, hopkind.Stage).GetSubject(), method: method.GetSubject()}
+	call := LinkedCall{from: a.Stage, API: inner, Stage: a.hopAfter(inner, hopkind.Stage).GetSubject(), Method: method.GetSubject()}
 	if a.hopAfter(inner, hopkind.Integration) == nil {
 		if a.Path.Verdict == BackendFails {
 			return nil
 		}
-		call.needsCredentials = true
+		call.NeedsCredentials = true
 	}
-	return []linkedCall{call}
+	return []LinkedCall{call}
 }

@@ -1,11 +1,11 @@
 package access
 
 import (
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/diagnose/internal/distinct"
 	"github.com/posternhq/postern/controlplane/model/balancing"
 	"github.com/posternhq/postern/controlplane/model/reach"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -16,8 +16,8 @@ import (
 // The rules of a load balancer behind an API can send the requests of one method to several backends. This file makes up
 // a request for each rule. It does not match requests against rules: the trace shows which rule a request meets.
 
-// defaultRule is the priority of a listener's default action.
-const defaultRule = "default"
+// DefaultRule is the priority of a listener's default action.
+const DefaultRule = "default"
 
 // listenerRule is a rule with the name of its load balancer and the port of its listener.
 type listenerRule struct {
@@ -27,9 +27,9 @@ type listenerRule struct {
 }
 
 // readListenerRules returns the rules of all visible load balancers.
-func (s *survey) readListenerRules() (rules []listenerRule) {
+func (s *Survey) readListenerRules() (rules []listenerRule) {
 	for r := range s.View.All(statev1.Type_TYPE_LOAD_BALANCER) {
-		if !s.isVisible(r) {
+		if !s.IsVisible(r) {
 			continue
 		}
 		for _, l := range r.GetLoadBalancer().GetListeners() {
@@ -41,8 +41,8 @@ func (s *survey) readListenerRules() (rules []listenerRule) {
 	return rules
 }
 
-// ruleBehindAPI returns the hop of the listener rule that the attempt's integration meets, or nil.
-func (a *attempt) ruleBehindAPI() *adminv1.Hop { return a.hopAfter(a.stage.api.id, reach.KindRule) }
+// RuleBehindAPI returns the hop of the listener rule that the attempt's integration meets, or nil.
+func (a *Attempt) RuleBehindAPI() *adminv1.Hop { return a.hopAfter(a.Stage.API.ID, reach.KindRule) }
 
 // requestsForRule returns variants of a request, of which one may match a listener rule.
 func requestsForRule(r Request, rule *elbv2v1.Rule) (variants []Request) {
@@ -53,7 +53,7 @@ func requestsForRule(r Request, rule *elbv2v1.Rule) (variants []Request) {
 	for _, c := range rule.GetConditions() {
 		if header := c.GetHttpHeaderConfig(); len(header.GetValues()) > 0 {
 			r = r.withHeader(header.GetHttpHeaderName(), example(header.GetValues()[0]))
-			r.ruleHeader = header.GetHttpHeaderName()
+			r.RuleHeader = header.GetHttpHeaderName()
 			isChanged = true
 		}
 		if pairs := c.GetQueryStringConfig().GetValues(); len(pairs) > 0 {
@@ -62,7 +62,7 @@ func requestsForRule(r Request, rule *elbv2v1.Rule) (variants []Request) {
 		}
 		if c.GetField() == "path-pattern" {
 			for _, pattern := range slices.Concat(c.GetValues(), c.GetPathPatternConfig().GetValues()) {
-				paths = appendDistinct(paths, r.method.pathsEndingIn(example(pattern))...)
+				paths = distinct.Append(paths, r.Method.pathsEndingIn(example(pattern))...)
 			}
 		}
 	}
@@ -72,7 +72,7 @@ func requestsForRule(r Request, rule *elbv2v1.Rule) (variants []Request) {
 	for _, path := range paths {
 		r.path = (&url.URL{Path: path}).EscapedPath()
 		variants = append(variants, r)
-		if r.ruleHeader != "" {
+		if r.RuleHeader != "" {
 			// The integration may supply the header.
 			plain.path = r.path
 			plain.query = r.query
@@ -106,52 +106,4 @@ func (m Method) pathsEndingIn(backendPath string) (paths []string) {
 		paths = append(paths, pathParameter().ReplaceAllString(strings.Join(segments, "/"), "1"))
 	}
 	return paths
-}
-
-// findMissingTargets adds a doubt if a listener rule behind the API responds with a server error, or if all requests with
-// one verb of a method end at rules that call no target.
-func (r *review) findMissingTargets() {
-	var unserved []*attempt
-	forwarded := map[string]bool{}
-	// requiredHeaders holds a header with which a client could have a request forwarded.
-	requiredHeaders := map[string]string{}
-	for _, a := range r.mainAttempts() {
-		switch rule := a.ruleBehindAPI(); {
-		case rule == nil || a.request.method == Method{}:
-		case !strings.HasPrefix(rule.GetDetail(), reach.Forwarded):
-			if rule.GetPasses() {
-				unserved = append(unserved, a)
-			}
-		case a.request.ruleHeader != "":
-			requiredHeaders[a.request.key()] = a.request.ruleHeader
-		default:
-			forwarded[a.request.key()] = true
-		}
-	}
-	for _, a := range unserved {
-		rule := a.ruleBehindAPI()
-		var requests string
-		fix := "Unless that is intended, correct the listener's rules or the integration's URI."
-		// A rewrite can fail merely because the path is made up.
-		isRewrite := strings.HasPrefix(rule.GetDetail(), reach.RewriteFails)
-		switch header := requiredHeaders[a.request.key()]; {
-		case !forwarded[a.request.key()] && header != "":
-			requests = "a request to " + a.request.key() + " without the header " + header
-			fix = "Let the integration set the header. Accept this doubt if clients send it."
-		case !forwarded[a.request.key()]:
-			requests = "every request to " + a.request.key() + " that was tried"
-		case !isRewrite && a.Path.GetStatus() >= http.StatusInternalServerError && rule.GetSubject() != defaultRule:
-			requests = a.String()
-		default:
-			continue
-		}
-		outcome := rule.GetDetail()
-		if isRewrite {
-			outcome = "responds with " + outcome
-		}
-		f := noTarget.about(r.result.String(), "For "+requests+", the load balancer "+outcome+".", fix)
-		f.Command = r.command(a)
-		r.add(f)
-		return
-	}
 }

@@ -26,16 +26,16 @@ const (
 // Name is a host name, with the path and the headers that lead to a stage under that name.
 type Name struct {
 	Host string
-	// description is the same on every cluster.
-	description string
+	// Description is the same on every cluster.
+	Description string
 	base        string
 	headers     map[string]string
 	plainHTTP   bool
-	isCustom    bool
+	IsCustom    bool
 	// failsOver is set if health checks decide where the name leads.
 	failsOver bool
-	// domain is nil unless the name leads through a private domain name.
-	domain *privateDomain
+	// Domain is nil unless the name leads through a private domain name.
+	Domain *PrivateDomain
 	// intendedStage is set if the host uses routing rules, which may send a request to another stage.
 	intendedStage string
 	// keptPath is the base path of a routing rule that does not strip it. Only paths below it reach the stage.
@@ -44,11 +44,11 @@ type Name struct {
 
 // EndpointName returns the name of a stage at an endpoint's own host name.
 func EndpointName(host, api, stage string) Name {
-	return Name{Host: host, description: endpointName}.withAPIHeader(api, stage)
+	return Name{Host: host, Description: endpointName}.withAPIHeader(api, stage)
 }
 
 func (n Name) equals(other Name) bool {
-	return n.Host == other.Host && n.description == other.description && n.base == other.base && maps.Equal(n.headers, other.headers)
+	return n.Host == other.Host && n.Description == other.Description && n.base == other.base && maps.Equal(n.headers, other.headers)
 }
 
 // withAPIHeader returns the name of a stage at a host that serves any private API.
@@ -91,14 +91,14 @@ func RouteOfMapping(d *apigatewayv1.DomainName, m *apigatewayv1.BasePathMapping)
 func Names(api *apigatewayv1.RestApi, stage, region string, routes []Route) []Name {
 	id := api.GetId()
 	domain := partition.APIDomain(region)
-	names := []Name{{Host: id + "." + domain, description: DefaultName, base: "/" + stage}}
+	names := []Name{{Host: id + "." + domain, Description: DefaultName, base: "/" + stage}}
 	for _, r := range routes {
 		if r.API == id && (r.Stage == "" || r.Stage == stage) {
 			names = append(names, r.name(stage))
 		}
 	}
 	for _, endpoint := range api.GetEndpointConfiguration().GetVpcEndpointIds() {
-		names = append(names, Name{Host: id + "-" + endpoint + "." + domain, description: aliasName, base: "/" + stage})
+		names = append(names, Name{Host: id + "-" + endpoint + "." + domain, Description: aliasName, base: "/" + stage})
 	}
 	return names
 }
@@ -106,7 +106,7 @@ func Names(api *apigatewayv1.RestApi, stage, region string, routes []Route) []Na
 // name returns the way in which the route leads to a stage. A wildcard is replaced by a label.
 func (r Route) name(stage string) Name {
 	domain := r.Domain.GetDomainName()
-	name := Name{Host: strings.Replace(domain, "*", "any", 1), base: r.StrippedPath, isCustom: true, domain: privateDomainOf(r.Domain)}
+	name := Name{Host: strings.Replace(domain, "*", "any", 1), base: r.StrippedPath, IsCustom: true, Domain: privateDomainOf(r.Domain)}
 	if r.Stage == "" {
 		name.base += "/" + stage
 	}
@@ -119,18 +119,18 @@ func (r Route) name(stage string) Name {
 		delete(name.headers, "Host")
 		name.keptPath = strings.TrimPrefix(r.Rule.BasePath, r.StrippedPath)
 	}
-	name.description = domain + name.base + name.keptPath
+	name.Description = domain + name.base + name.keptPath
 	return name
 }
 
-// pathFor returns the path of a request under the name. It chooses the path parameters of the request's method so
+// PathFor returns the path of a request under the name. It chooses the path parameters of the request's method so
 // that the path begins with n.keptPath, if that is possible.
-func (n Name) pathFor(r Request) string {
-	if n.keptPath == "" || r.method.Path == "" || strings.HasPrefix(r.path, n.keptPath+"/") {
+func (n Name) PathFor(r Request) string {
+	if n.keptPath == "" || r.Method.Path == "" || strings.HasPrefix(r.path, n.keptPath+"/") {
 		return n.base + r.path
 	}
 	wanted := strings.Split(n.keptPath, "/")
-	segments := strings.Split(r.method.Path, "/")
+	segments := strings.Split(r.Method.Path, "/")
 	for i := range min(len(wanted), len(segments)) {
 		if strings.HasSuffix(segments[i], "+}") {
 			segments[i] = strings.Join(wanted[i:], "/")

@@ -15,7 +15,7 @@ func TestPathBelowKeptBasePath(t *testing.T) {
 		"/shop/{version}/{id}": "/shop/v2/1",
 		"/pets":                "/pets",
 	} {
-		if got := name.pathFor(Request{method: Method{Verb: "GET", Path: resource}}); got != want {
+		if got := name.PathFor(Request{Method: Method{Verb: "GET", Path: resource}}); got != want {
 			t.Errorf("%s: the path is %s, want %s", resource, got, want)
 		}
 	}

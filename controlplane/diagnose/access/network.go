@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/diagnose/internal/distinct"
 	"github.com/posternhq/postern/controlplane/model/balancing"
 	"github.com/posternhq/postern/controlplane/model/label"
 	"github.com/posternhq/postern/controlplane/model/reach"
@@ -20,14 +21,14 @@ import (
 
 // network holds the places at which requests for private APIs can leave their clients' networks.
 type network struct {
-	endpoints []*endpoint
+	endpoints []*Endpoint
 	listeners []*listener
 }
 
-// endpoint is a VPC endpoint for execute-api.
-type endpoint struct {
+// Endpoint is a VPC endpoint for execute-api.
+type Endpoint struct {
 	*ec2v1.VpcEndpoint
-	key *statev1.Key
+	Key *statev1.Key
 	// host is the endpoint's own regional name.
 	host string
 	// policy is the endpoint's policy, or "" if the endpoint allows everything.
@@ -45,24 +46,24 @@ type listener struct {
 	// testsAddress is set if a rule tests the client's address.
 	testsAddress bool
 	// endpoints holds the targets. A nil element stands for an endpoint that is not visible.
-	endpoints []*endpoint
+	endpoints []*Endpoint
 }
 
-func newNetwork(s *survey) *network {
+func newNetwork(s *Survey) *network {
 	interfaces := map[string]*ec2v1.NetworkInterface{}
 	hidden := map[string]bool{}
 	for r := range s.View.All(statev1.Type_TYPE_NETWORK_INTERFACE) {
 		eni := r.GetNetworkInterface()
 		interfaces[eni.GetNetworkInterfaceId()] = eni
-		if !s.isVisible(r) && eni.GetInterfaceType() == "vpc_endpoint" {
+		if !s.IsVisible(r) && eni.GetInterfaceType() == "vpc_endpoint" {
 			hidden[eni.GetPrivateIpAddress()] = true
 		}
 	}
 	n := &network{}
 	for _, r := range s.labels.resources[label.Endpoint] {
 		stored := r.Record.GetVpcEndpoint()
-		e := &endpoint{VpcEndpoint: stored.GetEndpoint(), key: r.Record.GetKey(), policy: stored.GetPolicy()}
-		e.host = s.EndpointHost(stored, "", e.key.GetRegion())
+		e := &Endpoint{VpcEndpoint: stored.GetEndpoint(), Key: r.Record.GetKey(), policy: stored.GetPolicy()}
+		e.host = s.EndpointHost(stored, "", e.Key.GetRegion())
 		for _, id := range e.GetNetworkInterfaceIds() {
 			e.interfaces = append(e.interfaces, interfaces[id])
 		}
@@ -76,14 +77,14 @@ func newNetwork(s *survey) *network {
 
 // addListeners finds the listeners through which a request may reach an endpoint. hidden holds the addresses of the
 // endpoints that are not visible.
-func (n *network) addListeners(s *survey, hidden map[string]bool) {
+func (n *network) addListeners(s *Survey, hidden map[string]bool) {
 	var balancers []*statev1.Record
 	// targets holds the addresses of each load balancer's targets, and owners the load balancers that have each address.
 	targets := map[*statev1.Record][]string{}
 	owners := map[string][]*statev1.Record{}
 	for r := range s.View.All(statev1.Type_TYPE_LOAD_BALANCER) {
 		b := reach.BalancerOf(s.View, r)
-		if b == nil || !s.isVisible(r) {
+		if b == nil || !s.IsVisible(r) {
 			continue
 		}
 		balancers = append(balancers, r)
@@ -97,14 +98,14 @@ func (n *network) addListeners(s *survey, hidden map[string]bool) {
 		}
 	}
 	for _, r := range balancers {
-		var behind []*endpoint
+		var behind []*Endpoint
 		queue := []*statev1.Record{r}
 		for i := 0; i < len(queue); i++ {
 			for _, address := range targets[queue[i]] {
-				queue = appendDistinct(queue, owners[address]...)
-				behind = appendDistinct(behind, n.endpointsAt(address)...)
+				queue = distinct.Append(queue, owners[address]...)
+				behind = distinct.Append(behind, n.endpointsAt(address)...)
 				if hidden[address] {
-					behind = appendDistinct(behind, nil)
+					behind = distinct.Append(behind, nil)
 				}
 			}
 		}
@@ -140,7 +141,7 @@ func hasRuleForAddresses(balancer *statev1.Record) bool {
 }
 
 // endpointsAt returns the endpoints that have an address. Several VPCs can use the same address.
-func (n *network) endpointsAt(address string) (found []*endpoint) {
+func (n *network) endpointsAt(address string) (found []*Endpoint) {
 	for _, e := range n.endpoints {
 		if slices.ContainsFunc(e.interfaces, func(eni *ec2v1.NetworkInterface) bool { return eni.GetPrivateIpAddress() == address }) {
 			found = append(found, e)
@@ -149,21 +150,21 @@ func (n *network) endpointsAt(address string) (found []*endpoint) {
 	return found
 }
 
-func (e *endpoint) hasGroup(id string) bool {
+func (e *Endpoint) HasGroup(id string) bool {
 	return slices.ContainsFunc(e.GetGroups(), func(g *ec2v1.GroupIdentifier) bool { return g.GetGroupId() == id })
 }
 
-// zones returns the availability zones of the endpoint's interfaces.
-func (e *endpoint) zones() (zones []string) {
+// Zones returns the availability zones of the endpoint's interfaces.
+func (e *Endpoint) Zones() (zones []string) {
 	for _, eni := range e.interfaces {
-		zones = appendDistinct(zones, eni.GetAvailabilityZone())
+		zones = distinct.Append(zones, eni.GetAvailabilityZone())
 	}
 	return zones
 }
 
 // reachable holds the endpoints and the listeners to which one client can connect.
 type reachable struct {
-	endpoints []*endpoint
+	endpoints []*Endpoint
 	listeners []*listener
 	// summary is equal for clients whose connections to all of them have the same results.
 	summary string
@@ -174,7 +175,7 @@ type reachable struct {
 func (r *reachable) isEmpty() bool { return len(r.endpoints) == 0 && len(r.listeners) == 0 }
 
 // reachableFrom tries the connections of a client. vpcs holds the IDs of its own VPC and of all connected VPCs.
-func (s *survey) reachableFrom(c Client, vpcs map[string]bool) *reachable {
+func (s *Survey) reachableFrom(c Sender, vpcs map[string]bool) *reachable {
 	r := &reachable{}
 	if len(s.SilentEdges) > 0 {
 		// Every result is unknown, and each trace would wait for those edges.
@@ -197,7 +198,7 @@ func (s *survey) reachableFrom(c Client, vpcs map[string]bool) *reachable {
 
 // mayConnect returns false only if the network stops every connection to a target. A name that does not resolve stops
 // nothing, because the client can use the address.
-func (r *reachable) mayConnect(s *survey, request *adminv1.ExplainConnectionRequest) bool {
+func (r *reachable) mayConnect(s *Survey, request *adminv1.ExplainConnectionRequest) bool {
 	response, err := s.Explain(request)
 	connects := err != nil
 	var results []string
@@ -222,28 +223,28 @@ func (r *reachable) mayConnect(s *survey, request *adminv1.ExplainConnectionRequ
 
 // names returns the ways to address a stage at the endpoints and listeners. Their host names do not identify the API,
 // so a header does.
-func (r *reachable) names(s *stage) (names []Name) {
+func (r *reachable) names(s *Stage) (names []Name) {
 	var hosts []Name
 	for _, e := range r.endpoints {
-		if e.serves(s.api) {
-			hosts = append(hosts, EndpointName(e.host, s.api.id, s.name))
+		if e.serves(s.API) {
+			hosts = append(hosts, EndpointName(e.host, s.API.ID, s.Name))
 		}
 	}
 	for _, l := range r.listeners {
-		name := Name{Host: fmt.Sprintf("%s:%d", l.host, l.port), description: balancerName, plainHTTP: l.plainHTTP}
-		hosts = append(hosts, name.withAPIHeader(s.api.id, s.name))
+		name := Name{Host: fmt.Sprintf("%s:%d", l.host, l.port), Description: balancerName, plainHTTP: l.plainHTTP}
+		hosts = append(hosts, name.withAPIHeader(s.API.ID, s.Name))
 	}
 	for _, host := range hosts {
 		names = append(names, host)
-		for _, domain := range s.names {
-			if !domain.isCustom {
+		for _, domain := range s.Names {
+			if !domain.IsCustom {
 				continue
 			}
 			name := domain
 			name.Host = host.Host
-			name.description = host.description
+			name.Description = host.Description
 			name.plainHTTP = host.plainHTTP
-			name.isCustom = false
+			name.IsCustom = false
 			name.headers = map[string]string{"Host": domain.Host}
 			maps.Copy(name.headers, domain.headers)
 			names = append(names, name)
@@ -253,7 +254,7 @@ func (r *reachable) names(s *stage) (names []Name) {
 }
 
 // serves reports whether the endpoint is in an API's region. It cannot serve the APIs of other regions.
-func (e *endpoint) serves(a *api) bool { return e.key.GetRegion() == a.record.GetKey().GetRegion() }
+func (e *Endpoint) serves(a *API) bool { return e.Key.GetRegion() == a.Record.GetKey().GetRegion() }
 
 // hostRange returns the range that contains only one address.
 func hostRange(address string) string {
@@ -263,3 +264,9 @@ func hostRange(address string) string {
 	}
 	return netip.PrefixFrom(parsed, parsed.BitLen()).String()
 }
+
+// Endpoints returns all visible endpoints for execute-api.
+func (s *Survey) Endpoints() []*Endpoint { return s.network.endpoints }
+
+// EndpointsAt returns the endpoints that have an address.
+func (s *Survey) EndpointsAt(address string) []*Endpoint { return s.network.endpointsAt(address) }

@@ -59,9 +59,9 @@ type policySearch struct {
 }
 
 // openingOf returns what a resource policy and the entrance's policy let through to some methods.
-func openingOf(d *policy.Document, methods []deployedMethod, stageARN string, e entrance) opening {
+func openingOf(d *policy.Document, methods []DeployedMethod, stageARN string, e entrance) opening {
 	s := &policySearch{entrance: e, stageARN: stageARN}
-	var plain, signed, authorized []deployedMethod
+	var plain, signed, authorized []DeployedMethod
 	for _, m := range methods {
 		switch {
 		case m.requiresSignature():
@@ -87,7 +87,7 @@ func openingOf(d *policy.Document, methods []deployedMethod, stageARN string, e 
 		o.withCredentials = o.withCredentials || passes
 	}
 	// So can a Lambda authorizer. For the resource policy, the holder of a token is anonymous.
-	hasOwnPolicy := slices.ContainsFunc(authorized, func(m deployedMethod) bool { return m.GetAuthorizationType() != "COGNITO_USER_POOLS" })
+	hasOwnPolicy := slices.ContainsFunc(authorized, func(m DeployedMethod) bool { return m.GetAuthorizationType() != "COGNITO_USER_POOLS" })
 	if allows, isSilent := s.search(d, authorized, true); allows || isSilent && hasOwnPolicy {
 		o.withToken, _ = s.search(endpoint, authorized, true)
 		passes, _ := s.search(endpoint, authorized, false)
@@ -98,7 +98,7 @@ func openingOf(d *policy.Document, methods []deployedMethod, stageARN string, e 
 }
 
 // search reports whether a policy may allow any request to the methods, and whether it may be silent about any.
-func (s *policySearch) search(d *policy.Document, methods []deployedMethod, anonymous bool) (allows, isSilent bool) {
+func (s *policySearch) search(d *policy.Document, methods []DeployedMethod, anonymous bool) (allows, isSilent bool) {
 	if len(methods) == 0 {
 		return false, false
 	}
@@ -131,7 +131,7 @@ func (s *policySearch) searchResources(d *policy.Document, resources []string, a
 }
 
 // searchRefused adds an example of a request to the methods that a policy does not allow.
-func (s *policySearch) searchRefused(d *policy.Document, methods []deployedMethod) {
+func (s *policySearch) searchRefused(d *policy.Document, methods []DeployedMethod) {
 	if d == openToAll() {
 		return
 	}
@@ -164,7 +164,7 @@ func (s *policySearch) compare(before, after *policy.Document, anonymous bool) (
 }
 
 // resources returns patterns that match the ARNs of all requests to the methods.
-func (s *policySearch) resources(methods []deployedMethod) (patterns []string) {
+func (s *policySearch) resources(methods []DeployedMethod) (patterns []string) {
 	for _, m := range methods {
 		for _, verb := range m.verbs() {
 			patterns = append(patterns, s.stageARN+verb+pathParameter().ReplaceAllString(m.Path, "?*"))
@@ -186,7 +186,7 @@ func (s *policySearch) addExample(w *diff.Witness) {
 		return
 	}
 	verb, path, _ := strings.Cut(strings.TrimPrefix(w.Request.Resource, s.stageARN), "/")
-	r := Request{verb: verb, path: "/" + path, headers: map[string]string{}}
+	r := Request{Verb: verb, path: "/" + path, headers: map[string]string{}}
 	for key, values := range w.Request.Context {
 		header := map[string]string{"aws:referer": "Referer", "aws:useragent": "User-Agent"}[strings.ToLower(key)]
 		if header != "" && len(values) > 0 {

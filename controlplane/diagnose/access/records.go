@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/diagnose/internal/distinct"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -15,11 +16,11 @@ type records struct {
 	dependsOnHealth map[string]bool
 }
 
-func (s *survey) readRecords() *records {
+func (s *Survey) readRecords() *records {
 	all := &records{targets: map[string][]string{}, dependsOnHealth: map[string]bool{}}
 	for r := range s.View.All(statev1.Type_TYPE_RRSET) {
 		set := r.GetRrset()
-		if !s.isVisible(r) || set.GetType() != "A" && set.GetType() != "CNAME" {
+		if !s.IsVisible(r) || set.GetType() != "A" && set.GetType() != "CNAME" {
 			continue
 		}
 		name := hostOfRecord(set.GetName())
@@ -46,7 +47,7 @@ func hostOfRecord(name string) string {
 func (r *records) chainOf(host string) []string {
 	chain := []string{host}
 	for i := 0; i < len(chain); i++ {
-		chain = appendDistinct(chain, r.targets[chain[i]]...)
+		chain = distinct.Append(chain, r.targets[chain[i]]...)
 	}
 	return chain
 }

@@ -7,78 +7,69 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/diagnose/internal/distinct"
 	"github.com/posternhq/postern/dataplane/policy"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
-// report is the result for one API.
-type report struct {
-	api      *adminv1.CheckedApi
-	findings []*adminv1.Finding
-	scope    []string
-}
-
-func (s *survey) reportOn(a *api) (*report, error) {
+// Examine tries the requests of all callers at an API. It returns the verdicts, and the evidence for each of their stages.
+func (s *Survey) Examine(a *API) (*adminv1.CheckedApi, []*StageResult, error) {
 	results, err := a.examine()
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	var calls []linkedCall
-	if a.isPrivate {
+	var calls []LinkedCall
+	if a.IsPrivate {
 		if calls, err = s.linkedCalls(); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
-	k := a.record.GetKey()
-	r := &report{api: &adminv1.CheckedApi{Id: a.id, Label: a.label, Account: k.GetAccount(), Region: k.GetRegion(), Private: a.isPrivate}}
-	r.api.Networks = s.summarizeNetworks(results)
-	if len(results) == 0 {
-		r.findings = append(r.findings, s.undeployed(a))
-	}
+	k := a.Record.GetKey()
+	checked := &adminv1.CheckedApi{Id: a.ID, Label: a.Label, Account: k.GetAccount(), Region: k.GetRegion(), Private: a.IsPrivate}
+	checked.Networks = s.summarizeNetworks(results)
 	for _, result := range results {
-		stage := &adminv1.CheckedStage{Name: result.name}
-		for _, request := range result.requests {
-			stage.Methods = append(stage.Methods, request.key())
+		stage := &adminv1.CheckedStage{Name: result.Name}
+		for _, request := range result.Requests {
+			stage.Methods = append(stage.Methods, request.Key())
 		}
-		stage.Callers = append(s.describeCallers(result), describeLinkedCallers(result.stage, calls)...)
+		stage.Callers = append(s.describeCallers(result), describeLinkedCallers(result.Stage, calls)...)
 		stage.Statements = s.decidingRules(result, stage)
-		r.api.Stages = append(r.api.Stages, stage)
-		(&review{examinedBackends: map[string]bool{}, survey: s, result: result, stage: stage, report: r}).run()
+		checked.Stages = append(checked.Stages, stage)
 	}
-	return r, nil
+	return checked, results, nil
 }
 
 // summarizeNetworks merges the results of all callers in each network.
-func (s *survey) summarizeNetworks(results []*stageResult) (networks []*adminv1.NetworkAccess) {
+func (s *Survey) summarizeNetworks(results []*StageResult) (networks []*adminv1.NetworkAccess) {
 	tallies := map[string]*tally{}
 	for _, c := range s.callers {
-		tallies[c.networkID()] = &tally{unasked: s.SilentEdges, undeployed: len(results) == 0}
+		tallies[c.NetworkID()] = &tally{unasked: s.SilentEdges, undeployed: len(results) == 0}
 	}
 	for _, result := range results {
-		for _, c := range result.clients {
-			for _, request := range result.requests {
+		for _, c := range result.Clients {
+			for _, request := range result.Requests {
 				// A function on the internet has a role, which the internet as a whole lacks.
-				if c.caller.vpc != nil || c.caller.kind == kindInternet {
-					tallies[c.caller.networkID()].merge(c.tallies[request.key()])
+				if c.Caller.VPC != nil || c.Caller.Kind == KindInternet {
+					tallies[c.Caller.NetworkID()].merge(c.tallies[request.Key()])
 				}
 			}
 		}
 	}
 	for _, c := range s.callers {
-		if c.kind != kindVPC && c.kind != kindInternet {
+		if c.Kind != KindVPC && c.Kind != KindInternet {
 			continue
 		}
-		summary := tallies[c.networkID()].summary()
-		n := &adminv1.NetworkAccess{Network: c.networkID(), Verdict: string(summary.verdict), Hint: summary.hint}
+		summary := tallies[c.NetworkID()].summary()
+		n := &adminv1.NetworkAccess{Network: c.NetworkID(), Verdict: string(summary.verdict), Hint: summary.hint}
 		if a := summary.example; a != nil {
-			n.Stage = a.stage.name
-			n.Host = a.name.Host
-			n.Client = a.client.Name
-			n.Subnet = a.client.Subnet
-			n.SecurityGroups = a.client.Groups
-			if a.request.method != (Method{}) {
-				n.Method = a.request.method.String()
+			n.Stage = a.Stage.Name
+			n.Host = a.Name.Host
+			n.Client = a.Client.Name
+			n.Subnet = a.Client.Subnet
+			n.SecurityGroups = a.Client.Groups
+			if a.Request.Method != (Method{}) {
+				n.Method = a.Request.Method.String()
 			}
 		}
 		networks = append(networks, n)
@@ -87,17 +78,17 @@ func (s *survey) summarizeNetworks(results []*stageResult) (networks []*adminv1.
 }
 
 // describeCallers lists the access of each caller. The subnets of a VPC appear one by one only if their access differs.
-func (s *survey) describeCallers(result *stageResult) (callers []*adminv1.CallerAccess) {
+func (s *Survey) describeCallers(result *StageResult) (callers []*adminv1.CallerAccess) {
 	type variant struct {
-		caller *caller
+		caller *Caller
 		groups string
 	}
 	var order []variant
-	members := map[variant][]clientAtStage{}
+	members := map[variant][]ClientAtStage{}
 	usual := map[string]string{}
-	for _, c := range result.clients {
+	for _, c := range result.Clients {
 		// A security group is worth listing only where it changes the access. Clients without groups come first.
-		access := essence(s.describeAccess(result.stage, c.clientResult))
+		access := essence(s.describeAccess(result.Stage, c.ClientResult))
 		if len(c.Groups) == 0 {
 			usual[c.Subnet] = access
 		} else if access == usual[c.Subnet] {
@@ -107,7 +98,7 @@ func (s *survey) describeCallers(result *stageResult) (callers []*adminv1.Caller
 		for _, id := range c.Groups {
 			groups = append(groups, s.labels.of(id))
 		}
-		v := variant{c.caller, strings.Join(groups, " and ")}
+		v := variant{c.Caller, strings.Join(groups, " and ")}
 		if members[v] == nil {
 			order = append(order, v)
 		}
@@ -120,7 +111,7 @@ func (s *survey) describeCallers(result *stageResult) (callers []*adminv1.Caller
 		}
 		var each []*adminv1.CallerAccess
 		for _, c := range members[v] {
-			access := s.describeAccess(result.stage, c.clientResult)
+			access := s.describeAccess(result.Stage, c.ClientResult)
 			access.Client = c.Name
 			access.Caller = v.caller.String() + " in subnet " + s.labels.of(c.Subnet) + suffix
 			each = append(each, access)
@@ -131,7 +122,7 @@ func (s *survey) describeCallers(result *stageResult) (callers []*adminv1.Caller
 			each[0].Caller = v.caller.String() + suffix
 		}
 		// Nobody expects these clients to get through, so it is not worth saying where they stop.
-		if v.groups != "" || v.caller.vpc == nil && result.api.isPrivate {
+		if v.groups != "" || v.caller.VPC == nil && result.API.IsPrivate {
 			each = slices.DeleteFunc(each, func(a *adminv1.CallerAccess) bool { return !hasVerdict(a, isNotBlocked) })
 		}
 		callers = append(callers, each...)
@@ -155,18 +146,18 @@ func essence(a *adminv1.CallerAccess) string {
 	return text
 }
 
-func (s *survey) describeAccess(one *stage, result *clientResult) *adminv1.CallerAccess {
+func (s *Survey) describeAccess(one *Stage, result *ClientResult) *adminv1.CallerAccess {
 	access := &adminv1.CallerAccess{}
-	for _, request := range one.requests {
-		summary := result.tallies[request.key()].summary()
+	for _, request := range one.Requests {
+		summary := result.tallies[request.Key()].summary()
 		m := &adminv1.MethodAccess{Verdict: string(summary.verdict), Detail: summary.hint}
 		switch a := summary.example; {
 		case summary.verdict == Allowed || summary.verdict == BackendUnchecked:
 			m.Verdict = string(Allowed)
 			m.Detail = ""
 		case a != nil && summary.verdict != Unknown:
-			m.Hop = a.stoppedAt()
-			m.Detail = a.reason()
+			m.Hop = a.StoppedAt()
+			m.Detail = a.DescribeStop()
 		}
 		i := slices.IndexFunc(access.Methods, func(other *adminv1.MethodAccess) bool {
 			return other.GetVerdict() == m.GetVerdict() && other.GetHop() == m.GetHop()
@@ -174,27 +165,27 @@ func (s *survey) describeAccess(one *stage, result *clientResult) *adminv1.Calle
 		if i >= 0 {
 			m = access.Methods[i]
 		} else {
-			m.Command = s.command(summary.example)
+			m.Command = s.CommandOf(summary.example)
 			access.Methods = append(access.Methods, m)
 		}
-		m.Methods = append(m.Methods, request.key())
+		m.Methods = append(m.Methods, request.Key())
 	}
-	for _, a := range result.byName {
-		isWorseThanBest := a.Verdict == Partial && result.byName[0].Verdict != Partial
+	for _, a := range result.ByName {
+		isWorseThanBest := a.Verdict == Partial && result.ByName[0].Verdict != Partial
 		switch {
-		case a.name.failsOver && (a.nameWorks || a.reachesOtherAPI()):
+		case a.Name.failsOver && (a.NameWorks || a.ReachesOtherAPI()):
 			// The health checks change by themselves, so their current result must not decide the list.
-			access.Names = appendDistinct(access.Names, a.name.description+" (failover)")
-		case a.nameWorks && !isWorseThanBest:
-			access.Names = appendDistinct(access.Names, a.name.description)
+			access.Names = distinct.Append(access.Names, a.Name.Description+" (failover)")
+		case a.NameWorks && !isWorseThanBest:
+			access.Names = distinct.Append(access.Names, a.Name.Description)
 		}
 	}
 	slices.Sort(access.Names)
 	return access
 }
 
-// reason describes the hop that explains an attempt's verdict.
-func (a *attempt) reason() string {
+// DescribeStop describes the hop that explains an attempt's verdict.
+func (a *Attempt) DescribeStop() string {
 	h := a.Path.Reason
 	if h == nil {
 		return a.Path.Problem
@@ -230,20 +221,20 @@ func nearMisses(refusal *edgev1.Decision) string {
 	return " It would allow the request " + strings.Join(changes[:min(len(changes), maxNearMisses)], ", or ") + "."
 }
 
-// command returns the command that shows an attempt, which may be nil.
-func (s *survey) command(a *attempt) string {
+// CommandOf returns the command that shows an attempt, which may be nil.
+func (s *Survey) CommandOf(a *Attempt) string {
 	if a == nil {
 		return ""
 	}
-	request := a.client.request(a.Request.GetTarget())
-	request.Headers = a.Request.GetHeaders()
-	request.Admitted = a.Request.GetAdmitted()
-	request.Survey = a.Request.GetSurvey()
+	request := a.Client.request(a.Question.GetTarget())
+	request.Headers = a.Question.GetHeaders()
+	request.Admitted = a.Question.GetAdmitted()
+	request.Survey = a.Question.GetSurvey()
 	// Without a method, the command takes a URL without a stage for an incomplete one.
-	if a.request.verb != "GET" || a.request.path == "/" {
-		request.Method = a.request.verb
+	if a.Request.Verb != "GET" || a.Request.path == "/" {
+		request.Method = a.Request.Verb
 	}
-	if s.isUnambiguous(a.client.caller) {
+	if s.isUnambiguous(a.Client.Caller) {
 		request.Client = cmp.Or(s.labels.inCommands[request.Client], request.Client)
 	}
 	request.Subnet = cmp.Or(s.labels.inCommands[request.Subnet], request.Subnet)
@@ -251,14 +242,14 @@ func (s *survey) command(a *attempt) string {
 }
 
 // isUnambiguous reports whether no caller of another kind has a caller's label, because commands accept any kind.
-func (s *survey) isUnambiguous(c *caller) bool {
-	return !slices.ContainsFunc(s.callers, func(other *caller) bool { return other != c && other.label == c.label })
+func (s *Survey) isUnambiguous(c *Caller) bool {
+	return !slices.ContainsFunc(s.callers, func(other *Caller) bool { return other != c && other.label == c.label })
 }
 
 // describeLinkedCallers lists the stages of other APIs whose integrations call a stage.
-func describeLinkedCallers(one *stage, calls []linkedCall) (callers []*adminv1.CallerAccess) {
+func describeLinkedCallers(one *Stage, calls []LinkedCall) (callers []*adminv1.CallerAccess) {
 	for _, call := range calls {
-		if call.api != one.api.id || call.stage != one.name {
+		if call.API != one.API.ID || call.Stage != one.Name {
 			continue
 		}
 		name := "api " + call.from.String()
@@ -268,7 +259,7 @@ func describeLinkedCallers(one *stage, calls []linkedCall) (callers []*adminv1.C
 			callers = append(callers, &adminv1.CallerAccess{Caller: name})
 		}
 		verdict := string(Allowed)
-		if call.needsCredentials {
+		if call.NeedsCredentials {
 			verdict = string(NeedsCredentials)
 		}
 		c := callers[i]
@@ -277,7 +268,7 @@ func describeLinkedCallers(one *stage, calls []linkedCall) (callers []*adminv1.C
 			n = len(c.Methods)
 			c.Methods = append(c.Methods, &adminv1.MethodAccess{Verdict: verdict})
 		}
-		c.Methods[n].Methods = appendDistinct(c.Methods[n].Methods, call.method)
+		c.Methods[n].Methods = distinct.Append(c.Methods[n].Methods, call.Method)
 	}
 	return callers
 }

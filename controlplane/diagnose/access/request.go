@@ -11,8 +11,8 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// Client is the sender of a traced request.
-type Client struct {
+// Sender is the sender of a traced request.
+type Sender struct {
 	// Name identifies a VPC, an instance, a function, a network interface or the internet.
 	Name, Subnet string
 	Groups       []string
@@ -20,7 +20,7 @@ type Client struct {
 	Signer string
 }
 
-func (c Client) request(target string) *adminv1.ExplainConnectionRequest {
+func (c Sender) request(target string) *adminv1.ExplainConnectionRequest {
 	return &adminv1.ExplainConnectionRequest{Client: c.Name, Subnet: c.Subnet, SecurityGroups: c.Groups, Signer: c.Signer, Target: target}
 }
 
@@ -44,7 +44,7 @@ var pathParameter = pattern.Lazy(`\{[^}]*\}`)
 
 // Example returns a request that matches the method.
 func (m Method) Example() Request {
-	return Request{verb: m.verbs()[0], path: m.ExamplePath(), method: m}
+	return Request{Verb: m.verbs()[0], path: m.ExamplePath(), Method: m}
 }
 
 // ExamplePath returns the method's path, with the value 1 for each parameter.
@@ -53,30 +53,30 @@ func (m Method) ExamplePath() string { return pathParameter().ReplaceAllString(m
 // Request is a request to a stage.
 type Request struct {
 	// path begins after the stage's name, and query with a question mark.
-	verb, path, query string
+	Verb, path, query string
 	headers           map[string]string
-	// method is the method that the request matches. It is zero for an example of a policy.
-	method Method
+	// Method is the method that the request matches. It is zero for an example of a policy.
+	Method Method
 	// fillsBackendPath is set if the path of the integration's request depends on this request.
 	fillsBackendPath bool
 	// admitted is set if the trace is to pass over the steps that check the caller.
 	admitted bool
 	// standby is set if the trace is to follow every address that the name can have.
 	standby bool
-	// ruleHeader names a header that the request has only to meet a listener rule, or is "".
-	ruleHeader string
+	// RuleHeader names a header that the request has only to meet a listener rule, or is "".
+	RuleHeader string
 	// signer is the ARN of a role that signs the request in place of the client's signer, or "".
 	signer string
 }
 
 // Trace explains a request to an API under one name.
-func (explain Explainer) Trace(api string, client Client, name Name, r Request) (*Trace, error) {
+func (explain Explainer) Trace(api string, client Sender, name Name, r Request) (*Trace, error) {
 	scheme := "https://"
 	if name.plainHTTP {
 		scheme = "http://"
 	}
-	request := client.request(scheme + name.Host + name.pathFor(r) + r.query)
-	request.Method = r.verb
+	request := client.request(scheme + name.Host + name.PathFor(r) + r.query)
+	request.Method = r.Verb
 	request.Admitted = r.admitted
 	request.Survey = r.standby
 	request.Signer = cmp.Or(r.signer, client.Signer)
@@ -88,7 +88,7 @@ func (explain Explainer) Trace(api string, client Client, name Name, r Request) 
 		return nil, err
 	}
 	t := judge(api, response)
-	t.Request = request
+	t.Question = request
 	for _, path := range t.Paths {
 		if name.isDiverted(api, path.ConnectionPath) {
 			t.markDiverted(path)
@@ -136,3 +136,6 @@ func ShellWord(s string) string {
 	}
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
+
+// Parameters returns the parameters in the method's path, with their braces.
+func (m Method) Parameters() []string { return pathParameter().FindAllString(m.Path, -1) }

@@ -1,67 +1,51 @@
 package access
 
 import (
-	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// review draws the findings from the results of one stage.
+// review holds what the rules know about one stage.
 type review struct {
-	// examinedBackends holds the URLs that addPrivateBackend has examined.
-	examinedBackends map[string]bool
-	*survey
-	result *stageResult
-	stage  *adminv1.CheckedStage
-	report *report
+	*check
+	result *StageResult
+	// stage holds the verdicts as the user sees them.
+	stage *adminv1.CheckedStage
+	// closure says why nobody can call the stage. Several rules need it, and it can take a search of the policies.
+	closure func() closure
 }
 
-func (r *review) run() {
-	if r.findUnjudged() {
-		return
-	}
-	r.findNobodyCanCall()
-	r.findNarrowAccess()
-	r.findMissingKey()
-	r.findMissingKeySource()
-	r.findUnsetIdentitySource()
-	r.findTokenBesideSignature()
-	r.findUnreachableBackends()
-	r.findMissingTargets()
-	r.findDivertedRequests()
-	r.findRewrittenSignatures()
-	r.findUntriedRules()
-	r.findInnerCredentials()
-	r.findPartialConnections()
-	r.findPartialConnectionsWithCredentials()
-	r.findDividedSubnets()
-	r.findClosedDomains()
-	r.findBrokenNames()
-	r.findStoppedStandbyPaths()
-	r.addDoubtsOfPaths()
-	r.findLiteralParameters()
-	r.findClosedMethods()
-	r.addNotes()
-	r.excludeUserPools()
+func newReview(c *check, result *StageResult, stage *adminv1.CheckedStage) *review {
+	r := &review{check: c, result: result, stage: stage}
+	r.closure = sync.OnceValue(r.findClosure)
+	return r
 }
 
-func (r *review) add(f *adminv1.Finding) {
-	f.ApiId = r.result.api.id
-	isSame := func(other *adminv1.Finding) bool {
-		return other.GetKind() == f.GetKind() && other.GetCause() == f.GetCause()
+// addTo applies the rules of all rows, and adds the results to the report on the stage's API.
+func (r *review) addTo(all *report) {
+	isKnown := len(r.result.UnaskedEdges()) == 0
+	for _, k := range kinds {
+		if !isKnown && !k.despiteSilentEdges {
+			continue
+		}
+		for _, find := range k.inStage {
+			all.add(k, find(r)...)
+		}
 	}
-	if !slices.ContainsFunc(r.report.findings, isSame) {
-		r.report.findings = append(r.report.findings, f)
+	if isKnown {
+		r.addDoubtsOfTraces(all)
+		r.excludeUserPools(all)
 	}
 }
 
 // anyVerdict reports whether the verdict of any caller for any method matches. Preflight requests do not count.
 func (r *review) anyVerdict(matches func(Verdict) bool) bool {
-	isMain := func(key string) bool { return !r.result.isPreflight(key) }
+	isMain := func(key string) bool { return !r.isPreflight(key) }
 	for _, c := range r.stage.GetCallers() {
 		for _, m := range c.GetMethods() {
 			if matches(Verdict(m.GetVerdict())) && slices.ContainsFunc(m.GetMethods(), isMain) {
@@ -77,52 +61,40 @@ func (r *review) hasLinkedCaller() bool {
 	return slices.ContainsFunc(r.stage.GetCallers(), func(c *adminv1.CallerAccess) bool { return c.GetClient() == "" })
 }
 
-// attempts returns the attempts of all clients, and those that show the backends behind credentials.
-func (r *review) attempts() (all []*attempt) {
-	seen := map[*clientResult]bool{}
-	for _, c := range r.result.clients {
-		if !seen[c.clientResult] {
-			seen[c.clientResult] = true
-			all = append(all, c.attempts...)
-		}
-	}
-	for _, request := range r.result.requests {
-		all = append(all, r.result.backends[request.key()]...)
-		all = append(all, r.result.variants[request.key()]...)
-	}
-	return all
+// isOwnCaller reports whether a client is deployed, can call the stage, and is no backend.
+func (r *review) isOwnCaller(c ClientAtStage) bool {
+	return c.Caller.Kind != KindVPC && len(c.ByName) > 0 && !r.IsBackend(c.Client)
 }
 
-// findUnjudged adds a doubt for the callers whose results are incomplete. It reports whether all results are unknown.
-func (r *review) findUnjudged() bool {
-	var unasked []string
-	for _, c := range r.result.clients {
-		for _, t := range c.tallies {
-			unasked = appendDistinct(unasked, t.unasked...)
-		}
+// isPreflight reports whether the requests with a Request.key only precede others, as those of CORS do. Such requests
+// do not show that anybody can use the stage.
+func (r *review) isPreflight(key string) bool {
+	isOptions := func(key string) bool { return strings.HasPrefix(key, "OPTIONS ") }
+	return isOptions(key) && slices.ContainsFunc(r.result.Requests, func(other Request) bool { return !isOptions(other.Key()) })
+}
+
+// mainAttempts returns the attempts that are no preflight requests.
+func (r *review) mainAttempts() []*Attempt {
+	return slices.DeleteFunc(r.result.Attempts(), func(a *Attempt) bool { return r.isPreflight(a.Request.Key()) })
+}
+
+// passingAttempts returns the attempts that get past the API's checks, if need be with credentials.
+func (r *review) passingAttempts() []*Attempt {
+	return slices.DeleteFunc(r.result.Attempts(), func(a *Attempt) bool { return !a.Verdict.GetsThrough() || !a.Enters() })
+}
+
+// furthestStop is like stopOf, for the attempt that comes closest to the API. It returns nothing if none is stopped.
+func (r *review) furthestStop(attempts []*Attempt, summary string) []problem {
+	example := furthest(attempts)
+	if example == nil {
+		return nil
 	}
-	if len(unasked) > 0 {
-		r.add(r.silentEdges(r.result.String(), unasked...))
-		return true
-	}
-	for _, c := range r.stage.GetCallers() {
-		for _, m := range c.GetMethods() {
-			if !Verdict(m.GetVerdict()).IsJudged() {
-				cause := fmt.Sprintf("%s from %s could not be followed to its end: %s.",
-					m.GetMethods()[0], c.GetCaller(), strings.TrimSuffix(m.GetDetail(), "."))
-				f := notJudged.about(r.result.String(), cause, "Test this caller with real requests.")
-				f.Command = m.GetCommand()
-				r.add(f)
-				return false
-			}
-		}
-	}
-	return false
+	return []problem{r.stopOf(example, summary)}
 }
 
 // furthest returns the stopped attempt that comes closest to the API, or nil. A deployed caller is the best example.
-func furthest(attempts []*attempt) (best *attempt) {
-	progressOf := func(a *attempt) []int {
+func furthest(attempts []*Attempt) (best *Attempt) {
+	progressOf := func(a *Attempt) []int {
 		hops := a.Path.GetHops()
 		passed := 0
 		for _, kind := range []string{hopkind.Name, reach.KindIngress, hopkind.TLS, hopkind.API, hopkind.Method} {
@@ -131,12 +103,12 @@ func furthest(attempts []*attempt) (best *attempt) {
 			}
 		}
 		likely := 0
-		switch c := a.client.caller; {
-		case c.vpc != nil && c.kind != kindVPC:
+		switch c := a.Client.Caller; {
+		case c.VPC != nil && c.Kind != KindVPC:
 			likely = 3
-		case c.kind == kindVPC && !c.vpc.GetVpc().GetVpc().GetIsDefault():
+		case c.Kind == KindVPC && !c.VPC.GetVpc().GetVpc().GetIsDefault():
 			likely = 2
-		case c.kind == kindVPC:
+		case c.Kind == KindVPC:
 			likely = 1
 		}
 		return []int{passed, len(hops), likely}
@@ -147,57 +119,4 @@ func furthest(attempts []*attempt) (best *attempt) {
 		}
 	}
 	return best
-}
-
-// excludeUserPools records that the stage relies on user pools, which belong to a service that Postern lacks.
-func (r *review) excludeUserPools() {
-	for _, d := range r.result.deployments {
-		for _, m := range d.methods {
-			if len(d.authorizerOf(m).GetProviderArns()) > 0 {
-				r.report.scope = appendDistinct(r.report.scope, "Whether the user pools of "+r.result.String()+" exist, and issue tokens.")
-				return
-			}
-		}
-	}
-}
-
-func (r *review) addNotes() {
-	subject := r.result.String()
-	a := r.result.api
-	var working *attempt
-	var used []*endpoint
-	for _, c := range r.result.clients {
-		if len(c.byName) == 0 {
-			continue
-		}
-		if working == nil {
-			working = c.byName[0]
-		}
-		for _, p := range c.byName[0].Paths {
-			used = appendDistinct(used, r.network.endpointsAt(p.GetAddress())...)
-		}
-	}
-	note := func(k kind, subject, cause, fix string) {
-		f := k.about(subject, cause, fix)
-		f.Command = r.command(working)
-		r.add(f)
-	}
-	isCurrent := func(d *deployment) bool { return !r.EditedSince(r.View, a.record, d.id) }
-	if !slices.ContainsFunc(r.result.deployments, isCurrent) {
-		note(undeployedChanges, subject, "The API has saved changes that the stage "+r.result.name+" does not serve.", "Deploy the API again.")
-	}
-	if a.isPrivate && r.result.openings.ofStage(r.strangersEntrance()).anonymous {
-		note(openToAnyVPC, subject, "Any VPC of any account could call "+subject+" without credentials, if it knows the API's ID.",
-			"Add a condition on aws:SourceVpce or aws:SourceVpc to the resource policy.")
-	}
-	for _, e := range used {
-		reachesIt := slices.ContainsFunc(r.result.clients, func(c clientAtStage) bool {
-			return len(c.byName) > 0 && slices.Contains(c.reachable().endpoints, e)
-		})
-		if zones := e.zones(); len(zones) == 1 && reachesIt {
-			name := r.labels.of(e.GetVpcEndpointId())
-			note(singleZone, "endpoint "+name, "The endpoint "+name+" exists only in "+zones[0]+", so its callers fail with that zone.",
-				"Add a subnet in a second zone to the endpoint.")
-		}
-	}
 }

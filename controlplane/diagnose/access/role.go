@@ -25,7 +25,7 @@ type roleStatement struct {
 }
 
 // readRole returns nil if arn is empty.
-func (s *survey) readRole(arn string) *role {
+func (s *Survey) readRole(arn string) *role {
 	if arn == "" {
 		return nil
 	}
@@ -84,9 +84,9 @@ func decodeStatements(text string) []any {
 
 // methodsOpenToRoles returns the methods in which a role's policies can tell paths apart: those that require a signature,
 // and have path parameters.
-func (s *stage) methodsOpenToRoles() (methods []deployedMethod) {
-	for _, d := range s.deployments {
-		for _, m := range d.methods {
+func (s *Stage) methodsOpenToRoles() (methods []DeployedMethod) {
+	for _, d := range s.Deployments {
+		for _, m := range d.Methods {
 			if m.requiresSignature() && strings.Contains(m.Path, "{") {
 				methods = append(methods, m)
 			}

@@ -10,29 +10,30 @@ import (
 
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/posternhq/postern/controlplane/diagnose/internal/distinct"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 
 // decidingRules returns what decides about access without showing in the callers' verdicts, so that its change changes the report.
-func (s *survey) decidingRules(result *stageResult, stage *adminv1.CheckedStage) []string {
-	rules := slices.Concat(s.requiredCredentials(result.stage), s.roleStatements(result), s.rulesWithinSubnets(result),
+func (s *Survey) decidingRules(result *StageResult, stage *adminv1.CheckedStage) []string {
+	rules := slices.Concat(s.requiredCredentials(result.Stage), s.roleStatements(result), s.rulesWithinSubnets(result),
 		s.decidingStatements(result, stage))
 	slices.Sort(rules)
 	return slices.Compact(rules)
 }
 
 // requiredCredentials returns one line for each method that requires credentials, and for each kind of them.
-func (s *survey) requiredCredentials(one *stage) (lines []string) {
-	for _, d := range one.deployments {
-		for _, m := range d.methods {
+func (s *Survey) requiredCredentials(one *Stage) (lines []string) {
+	for _, d := range one.Deployments {
+		for _, m := range d.Methods {
 			if m.GetApiKeyRequired() {
 				lines = append(lines, m.Method.String()+" requires an API key")
 			}
 			if m.requiresSignature() {
 				lines = append(lines, m.Method.String()+" requires a signature")
 			}
-			if a := d.authorizerOf(m); a != nil {
+			if a := d.AuthorizerOf(m); a != nil {
 				line := m.Method.String() + " requires " + s.describeAuthorizer(a)
 				if scopes := slices.Sorted(slices.Values(m.GetAuthorizationScopes().GetValues())); len(scopes) > 0 {
 					line += " and the scope " + strings.Join(scopes, " or ")
@@ -45,7 +46,7 @@ func (s *survey) requiredCredentials(one *stage) (lines []string) {
 }
 
 // describeAuthorizer says who decides in an authorizer's name.
-func (s *survey) describeAuthorizer(a *apigatewayv1.Authorizer) string {
+func (s *Survey) describeAuthorizer(a *apigatewayv1.Authorizer) string {
 	if _, rest, isLambda := strings.Cut(a.GetAuthorizerUri(), "/functions/"); isLambda {
 		return "the consent of the function " + s.labels.replaceIDs(s.labels.of(strings.TrimSuffix(rest, "/invocations")))
 	}
@@ -66,25 +67,25 @@ func (s *survey) describeAuthorizer(a *apigatewayv1.Authorizer) string {
 }
 
 // rulesWithinSubnets returns the network's rules that treat the addresses of one subnet differently.
-func (s *survey) rulesWithinSubnets(result *stageResult) (lines []string) {
-	for _, c := range result.clients {
-		if !result.api.isPrivate || len(c.Groups) > 0 {
+func (s *Survey) rulesWithinSubnets(result *StageResult) (lines []string) {
+	for _, c := range result.Clients {
+		if !result.API.IsPrivate || len(c.Groups) > 0 {
 			continue
 		}
-		for _, rule := range s.dividingRules(c.client) {
-			lines = append(lines, rule.description)
+		for _, rule := range s.DividingRules(c.Client) {
+			lines = append(lines, rule.Description)
 		}
 	}
 	return lines
 }
 
 // roleStatements returns the statements of the callers' roles, if they can tell the paths of one method apart.
-func (s *survey) roleStatements(result *stageResult) (lines []string) {
+func (s *Survey) roleStatements(result *StageResult) (lines []string) {
 	if len(result.methodsOpenToRoles()) == 0 {
 		return nil
 	}
-	for _, c := range result.clients {
-		if c.role == nil || len(c.byName) == 0 {
+	for _, c := range result.Clients {
+		if c.role == nil || len(c.ByName) == 0 {
 			continue
 		}
 		for _, statement := range c.role.statements {
@@ -97,26 +98,26 @@ func (s *survey) roleStatements(result *stageResult) (lines []string) {
 // decidingStatements returns the statements of a stage's policies and of its callers' endpoints, if they decide more than the
 // verdicts show. A change of who may sign a request, or of the paths below a greedy method, then changes the report.
 // So does a change for callers that are not part of the project.
-func (s *survey) decidingStatements(result *stageResult, stage *adminv1.CheckedStage) (statements []string) {
+func (s *Survey) decidingStatements(result *StageResult, stage *adminv1.CheckedStage) (statements []string) {
 	isInexact := func(v Verdict) bool { return v == Partial || v == NeedsCredentials || v == Possible }
 	inexact := slices.ContainsFunc(stage.GetCallers(), func(c *adminv1.CallerAccess) bool { return hasVerdict(c, isInexact) })
 	outside := result.openings.ofStage(s.foreignEntrance())
-	if !inexact && (!result.api.isPrivate || outside.closed()) && !result.mentions(sourceAddressKeys) {
+	if !inexact && (!result.API.IsPrivate || outside.closed()) && !result.mentions(sourceAddressKeys) {
 		return nil
 	}
-	for _, d := range result.deployments {
+	for _, d := range result.Deployments {
 		// The API's own ARN is shorter in the form that users write.
-		text := strings.ReplaceAll(d.GetRestApi().GetPolicy(), strings.TrimSuffix(result.arn, result.name+"/"), "execute-api:/")
-		statements = appendDistinct(statements, s.statementsOf("resource policy", text)...)
+		text := strings.ReplaceAll(d.GetRestApi().GetPolicy(), strings.TrimSuffix(result.arn, result.Name+"/"), "execute-api:/")
+		statements = distinct.Append(statements, s.statementsOf("resource policy", text)...)
 	}
 	for _, d := range result.privateDomains() {
 		// The ARN contains a random ID.
-		statements = append(statements, s.statementsOf("domain name "+d.name, strings.ReplaceAll(d.policyText, d.arn, "{"+d.name+"}"))...)
+		statements = append(statements, s.statementsOf("domain name "+d.Name, strings.ReplaceAll(d.policyText, d.ARN, "{"+d.Name+"}"))...)
 	}
-	for _, c := range result.clients {
+	for _, c := range result.Clients {
 		for _, e := range c.reachable().endpoints {
-			if inexact && result.api.isPrivate && e.serves(result.api) {
-				statements = appendDistinct(statements, s.statementsOf("endpoint "+s.labels.of(e.GetVpcEndpointId()), e.policy)...)
+			if inexact && result.API.IsPrivate && e.serves(result.API) {
+				statements = distinct.Append(statements, s.statementsOf("endpoint "+s.labels.of(e.GetVpcEndpointId()), e.policy)...)
 			}
 		}
 	}
@@ -124,7 +125,7 @@ func (s *survey) decidingStatements(result *stageResult, stage *adminv1.CheckedS
 }
 
 // statementsOf returns each statement of a policy on one line, after the policy's name.
-func (s *survey) statementsOf(name, text string) (lines []string) {
+func (s *Survey) statementsOf(name, text string) (lines []string) {
 	for _, statement := range decodeStatements(text) {
 		lines = append(lines, name+": "+s.formatElement(statement))
 	}
@@ -132,7 +133,7 @@ func (s *survey) statementsOf(name, text string) (lines []string) {
 }
 
 // formatElement writes a part of a policy as JSON without quotes, with labels in place of IDs and in sorted order.
-func (s *survey) formatElement(element any) string {
+func (s *Survey) formatElement(element any) string {
 	var parts []string
 	switch element := element.(type) {
 	case map[string]any:

@@ -2,7 +2,6 @@ package access
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -12,10 +11,11 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// findStrayNames returns a doubt for each stray name by which no request gets anywhere. A stray name is a name of the
+// TryStrayNames returns the attempts for each stray name by which no request gets anywhere. A stray name is a name of the
 // project's DNS records that leads to an endpoint, directly or through a load balancer, and is no custom domain name.
-func (s *survey) findStrayNames() (findings []*adminv1.Finding, err error) {
-	for _, host := range slices.Sorted(maps.Keys(s.records().targets)) {
+func (s *Survey) TryStrayNames() (map[string][]*Attempt, error) {
+	byHost := map[string][]*Attempt{}
+	for host := range s.records().targets {
 		if strings.HasSuffix(host, ".amazonaws.com") || s.isCustomDomain(host) {
 			continue
 		}
@@ -23,19 +23,15 @@ func (s *survey) findStrayNames() (findings []*adminv1.Finding, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if example := furthest(stopped); example != nil {
-			f := s.findingOf(strayName, example, "The name "+host+" leads to an endpoint, but is no custom domain name.")
-			f.Subject = host
-			f.Fix = "Create a custom domain name for it, with a mapping. Accept this doubt if clients name the API in a header. " +
-				"Otherwise: " + f.GetFix()
-			findings = append(findings, f)
+		if len(stopped) > 0 {
+			byHost[host] = stopped
 		}
 	}
-	return findings, nil
+	return byHost, nil
 }
 
 // isCustomDomain reports whether a custom domain name serves a name, or one of the names that a wildcard stands for.
-func (s *survey) isCustomDomain(host string) bool {
+func (s *Survey) isCustomDomain(host string) bool {
 	_, parent, _ := strings.Cut(host, ".")
 	for r := range s.View.All(statev1.Type_TYPE_DOMAIN_NAME) {
 		domain := strings.ToLower(r.GetDomainName().GetDomain().GetDomainName())
@@ -48,7 +44,7 @@ func (s *survey) isCustomDomain(host string) bool {
 
 // namesAt returns a host with the port of each endpoint and listener to which its records lead. It returns nothing for a
 // name that only serves as the target of a custom domain name.
-func (s *survey) namesAt(host string) (names []Name) {
+func (s *Survey) namesAt(host string) (names []Name) {
 	for other, values := range s.records().targets {
 		if slices.Contains(values, host) && (s.isCustomDomain(other) || strings.HasSuffix(other, ".amazonaws.com")) {
 			return nil
@@ -57,8 +53,8 @@ func (s *survey) namesAt(host string) (names []Name) {
 	chain := s.records().chainOf(host)
 	example := strings.Replace(host, "*", "any", 1)
 	isEndpoint := func(target string) bool {
-		isItsName := func(e *endpoint) bool { return strings.HasPrefix(target, e.GetVpcEndpointId()+"-") }
-		return slices.ContainsFunc(s.network.endpoints, isItsName) || len(s.network.endpointsAt(target)) > 0 || s.apiNamed(target) != nil
+		isItsName := func(e *Endpoint) bool { return strings.HasPrefix(target, e.GetVpcEndpointId()+"-") }
+		return slices.ContainsFunc(s.network.endpoints, isItsName) || len(s.network.endpointsAt(target)) > 0 || s.APINamed(target) != nil
 	}
 	if slices.ContainsFunc(chain, isEndpoint) {
 		names = append(names, Name{Host: example})
@@ -73,38 +69,38 @@ func (s *survey) namesAt(host string) (names []Name) {
 
 // tryStrayName sends a request for each private stage to some names, with and without the stage in its path. It returns the
 // attempts, or nothing if one of them arrives at an API or at another server.
-func (s *survey) tryStrayName(names []Name) (stopped []*attempt, err error) {
+func (s *Survey) tryStrayName(names []Name) (stopped []*Attempt, err error) {
 	if len(names) == 0 || len(s.SilentEdges) > 0 {
 		return nil, nil
 	}
-	var requests []attempt
-	for _, a := range s.apis {
+	var requests []Attempt
+	for _, a := range s.APIs {
 		for _, one := range a.stages() {
-			if !a.isPrivate || len(one.requests) == 0 {
+			if !a.IsPrivate || len(one.Requests) == 0 {
 				continue
 			}
 			for _, name := range names {
-				requests = append(requests, attempt{stage: one, name: name, request: one.requests[0]})
-				name.base = "/" + one.name
-				requests = append(requests, attempt{stage: one, name: name, request: one.requests[0]})
+				requests = append(requests, Attempt{Stage: one, Name: name, Request: one.Requests[0]})
+				name.base = "/" + one.Name
+				requests = append(requests, Attempt{Stage: one, Name: name, Request: one.Requests[0]})
 			}
 		}
 	}
 	for _, c := range s.callers {
 		for _, one := range c.clients() {
 			for _, a := range requests {
-				a.client = one
-				if a.Trace, err = s.explainExample(a.request).Trace(a.stage.api.id, one.Client, a.name, a.request); err != nil {
+				a.Client = one
+				if a.Trace, err = s.explainExample(a.Request).Trace(a.Stage.API.ID, one.Sender, a.Name, a.Request); err != nil {
 					return nil, err
 				}
-				if a.enters() || slices.ContainsFunc(a.Paths, reachesTarget) {
+				if a.Enters() || slices.ContainsFunc(a.Paths, (*Path).ReachesTarget) {
 					return nil, nil
 				}
 				if a.Verdict == Blocked {
 					stopped = append(stopped, &a)
 				}
 				// No other request of this client gets further.
-				if a.stoppedAt() == hopkind.Name {
+				if a.StoppedAt() == hopkind.Name {
 					break
 				}
 			}
@@ -113,8 +109,8 @@ func (s *survey) tryStrayName(names []Name) (stopped []*attempt, err error) {
 	return stopped, nil
 }
 
-// reachesTarget reports whether a load balancer passes a request to a server other than an endpoint.
-func reachesTarget(p *Path) bool {
+// ReachesTarget reports whether a load balancer passes a request to a server other than an endpoint.
+func (p *Path) ReachesTarget() bool {
 	isTarget := func(h *adminv1.Hop) bool { return h.GetKind() == reach.KindTarget }
-	return lacksProgram(p) || p.GetReached() && slices.ContainsFunc(p.GetHops(), isTarget)
+	return p.LacksProgram() || p.GetReached() && slices.ContainsFunc(p.GetHops(), isTarget)
 }

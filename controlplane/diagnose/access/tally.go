@@ -3,17 +3,18 @@ package access
 import (
 	"cmp"
 
+	"github.com/posternhq/postern/controlplane/diagnose/internal/distinct"
 	"github.com/posternhq/postern/internal/display/progress"
 )
 
 // tally collects the evidence about some requests. Each attempt is the first of its kind, or nil.
 type tally struct {
 	// passed is the worst attempt that the API accepts, and served is an attempt that may also get an answer.
-	passed, served *attempt
+	passed, served *Attempt
 	// stopped is an attempt that is stopped on at least one path, and unchecked is an attempt without a result.
-	stopped, unchecked *attempt
+	stopped, unchecked *Attempt
 	// needsCredentials and possible are stopped attempts after which other requests may still get through.
-	needsCredentials, possible *attempt
+	needsCredentials, possible *Attempt
 
 	// unasked names the edges that could not be asked, and omission says why a request was not tried.
 	unasked    []string
@@ -24,7 +25,7 @@ type tally struct {
 func (t *tally) isEmpty() bool { return t.passed == nil && t.stopped == nil && t.unchecked == nil }
 
 // add records an attempt. open says what the policies let through to the attempt's method.
-func (t *tally) add(a *attempt, open opening) {
+func (t *tally) add(a *Attempt, open opening) {
 	verdict := a.Path.Verdict
 	isStopped := verdict == Blocked || verdict == NeedsCredentials
 	if isStopped || a.Verdict == Partial {
@@ -46,7 +47,7 @@ func (t *tally) add(a *attempt, open opening) {
 	}
 }
 
-func (t *tally) addPassed(a *attempt) {
+func (t *tally) addPassed(a *Attempt) {
 	if t.passed == nil || a.Path.Verdict.severity() > t.passed.Path.Verdict.severity() {
 		t.passed = a
 	}
@@ -62,7 +63,7 @@ func (t *tally) merge(other *tally) {
 	t.unchecked = cmp.Or(t.unchecked, other.unchecked)
 	t.needsCredentials = cmp.Or(t.needsCredentials, other.needsCredentials)
 	t.possible = cmp.Or(t.possible, other.possible)
-	t.unasked = appendDistinct(t.unasked[:len(t.unasked):len(t.unasked)], other.unasked...)
+	t.unasked = distinct.Append(t.unasked[:len(t.unasked):len(t.unasked)], other.unasked...)
 	t.omission = cmp.Or(t.omission, other.omission)
 }
 
@@ -77,7 +78,7 @@ type summary struct {
 	// hint gives the reason or an example, or says what was left out.
 	hint string
 	// example is the attempt that explains the verdict, or nil.
-	example *attempt
+	example *Attempt
 }
 
 func (t *tally) summary() summary {
@@ -100,15 +101,15 @@ func (t *tally) summaryOfAttempts() summary {
 	case t.passed != nil && t.omission != "":
 		return summary{PartlyChecked, "allowed so far, but " + t.omission, t.passed}
 	case t.passed != nil:
-		return summary{t.passed.Path.Verdict, t.passed.stoppedAt(), t.passed}
+		return summary{t.passed.Path.Verdict, t.passed.StoppedAt(), t.passed}
 	case t.unchecked != nil:
-		return summary{Unchecked, t.unchecked.stoppedAt(), t.unchecked}
+		return summary{Unchecked, t.unchecked.StoppedAt(), t.unchecked}
 	case t.omission != "" || t.stopped == nil:
 		return summary{Unchecked, t.omission, t.stopped}
 	case t.needsCredentials != nil:
-		return summary{NeedsCredentials, t.needsCredentials.stoppedAt(), t.needsCredentials}
+		return summary{NeedsCredentials, t.needsCredentials.StoppedAt(), t.needsCredentials}
 	case t.possible != nil:
-		return summary{Possible, "the dry runs stop at: " + t.possible.stoppedAt(), t.possible}
+		return summary{Possible, "the dry runs stop at: " + t.possible.StoppedAt(), t.possible}
 	}
-	return summary{Blocked, t.stopped.stoppedAt(), t.stopped}
+	return summary{Blocked, t.stopped.StoppedAt(), t.stopped}
 }

@@ -4,9 +4,9 @@ import "testing"
 
 // A verdict promises nothing while an edge may serve an older version, or if a part of the check was left out.
 func TestIncompleteTallies(t *testing.T) {
-	attemptWith := func(verdict Verdict) *attempt {
-		path := &Path{Verdict: verdict, enters: true}
-		return &attempt{Trace: &Trace{Verdict: verdict, Path: path, Paths: []*Path{path}}}
+	attemptWith := func(verdict Verdict) *Attempt {
+		path := &Path{Verdict: verdict, Enters: true}
+		return &Attempt{Trace: &Trace{Verdict: verdict, Path: path, Paths: []*Path{path}}}
 	}
 	for _, c := range []struct {
 		name         string

@@ -12,7 +12,7 @@ import (
 
 // Trace is the explanation of one request to an API.
 type Trace struct {
-	Request  *adminv1.ExplainConnectionRequest
+	Question *adminv1.ExplainConnectionRequest
 	Response *adminv1.ExplainConnectionResponse
 	Verdict  Verdict
 	// Path is the path that explains the verdict. It is one of Paths, unless there is none.
@@ -28,8 +28,8 @@ type Path struct {
 	Reason *adminv1.Hop
 	// Problem explains the verdict if no hop does.
 	Problem string
-	// arrives is set if the request gets as far as the API, and enters if the API is also served there.
-	arrives, enters bool
+	// arrives is set if the request gets as far as the API, and Enters if the API is also served there.
+	arrives, Enters bool
 }
 
 // Untraced returns the trace of a request that could not be followed at all.
@@ -37,12 +37,12 @@ func Untraced(verdict Verdict, problem string) *Trace {
 	return &Trace{Verdict: verdict, Path: &Path{Verdict: verdict, Problem: problem}}
 }
 
-func (t *Trace) arrives() bool {
+func (t *Trace) Arrives() bool {
 	return slices.ContainsFunc(t.Paths, func(p *Path) bool { return p.arrives })
 }
 
-func (t *Trace) enters() bool {
-	return slices.ContainsFunc(t.Paths, func(p *Path) bool { return p.enters })
+func (t *Trace) Enters() bool {
+	return slices.ContainsFunc(t.Paths, func(p *Path) bool { return p.Enters })
 }
 
 // unaskedEdges names the edges that may serve the request but could not be asked.
@@ -90,14 +90,14 @@ func judgePath(api string, path *adminv1.ConnectionPath) *Path {
 	hops := path.GetHops()
 	first := func(match func(*adminv1.Hop) bool) int { return slices.IndexFunc(hops, match) }
 	arrival := first(func(h *adminv1.Hop) bool { return h.GetKind() == hopkind.API && h.GetSubject() == api })
-	backend := first(concernsBackend)
-	blocked := first(blocks)
+	backend := first(ConcernsBackend)
+	blocked := first(Blocks)
 	partial := first((*adminv1.Hop).GetPartial)
 	ignored := first((*adminv1.Hop).GetIgnored)
 	unchecked := first((*adminv1.Hop).GetUnchecked)
 	// An API behind another API's integration is that API's backend, and not the one that the client calls.
 	p.arrives = arrival >= 0 && (backend < 0 || arrival < backend)
-	p.enters = p.arrives && hops[arrival].GetPasses()
+	p.Enters = p.arrives && hops[arrival].GetPasses()
 	// The API is known to accept the request only if every hop before its backend passes.
 	doubt := first(func(h *adminv1.Hop) bool { return !h.GetPasses() || isDoubtful(h) })
 	accepted := p.arrives && backend > arrival && doubt >= backend
@@ -132,9 +132,9 @@ func judgePath(api string, path *adminv1.ConnectionPath) *Path {
 
 func isDoubtful(h *adminv1.Hop) bool { return h.GetIgnored() || h.GetUnchecked() || h.GetPartial() }
 
-func blocks(h *adminv1.Hop) bool { return !h.GetPasses() && !isDoubtful(h) }
+func Blocks(h *adminv1.Hop) bool { return !h.GetPasses() && !isDoubtful(h) }
 
-func concernsBackend(h *adminv1.Hop) bool {
+func ConcernsBackend(h *adminv1.Hop) bool {
 	kinds := []string{hopkind.Integration, hopkind.Permission, hopkind.Server, hopkind.Response, reach.KindLink}
 	return slices.Contains(kinds, h.GetKind())
 }
@@ -152,9 +152,9 @@ func asksForCredentials(h *adminv1.Hop, path *adminv1.ConnectionPath) bool {
 // leads somewhere else, such as out of the simulated network, never wins: it would hide what blocks the API.
 func (t *Trace) IsBetterThan(other *Trace) bool {
 	switch {
-	case t.arrives() != other.arrives():
-		return t.arrives()
-	case t.arrives() && t.Verdict != other.Verdict:
+	case t.Arrives() != other.Arrives():
+		return t.Arrives()
+	case t.Arrives() && t.Verdict != other.Verdict:
 		return t.Verdict.IsAdmitted() || t.Verdict.severity() < other.Verdict.severity()
 	case t.Verdict != other.Verdict && (t.Verdict == Unknown || other.Verdict == Unknown):
 		return t.Verdict == Unknown
@@ -168,7 +168,7 @@ func (t *Trace) markDiverted(p *Path) {
 	p.Problem = "The domain name routes this request to another API or stage."
 	p.Reason = nil
 	p.arrives = false
-	p.enters = false
+	p.Enters = false
 	t.Path = p
 	if t.Verdict != Unknown {
 		t.Verdict = Unchecked

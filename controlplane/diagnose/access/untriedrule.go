@@ -22,12 +22,12 @@ func (rule listenerRule) belongsTo(listener *adminv1.Hop) bool {
 		strings.HasSuffix(listener.GetDetail(), fmt.Sprintf(" on port %d", rule.port))
 }
 
-func (a *attempt) passesListenerOf(rule listenerRule) bool {
+func (a *Attempt) passesListenerOf(rule listenerRule) bool {
 	return slices.ContainsFunc(a.Paths, func(p *Path) bool { return slices.ContainsFunc(p.GetHops(), rule.belongsTo) })
 }
 
 // hopOf returns the hop at which a rule takes the attempt, or nil.
-func (a *attempt) hopOf(rule listenerRule) *adminv1.Hop {
+func (a *Attempt) hopOf(rule listenerRule) *adminv1.Hop {
 	for _, p := range a.Paths {
 		atListener := false
 		for _, h := range p.GetHops() {
@@ -51,8 +51,8 @@ func (rule listenerRule) mayTake(name Name, r Request) bool {
 }
 
 // excludesHost reports whether the rule is in front of the API, and only for other hosts than that of an attempt.
-func (rule listenerRule) excludesHost(a *attempt) bool {
-	return a.ruleBehindAPI() == nil && !rule.matchesIn(a.name, a.request, "host-header")
+func (rule listenerRule) excludesHost(a *Attempt) bool {
+	return a.RuleBehindAPI() == nil && !rule.matchesIn(a.Name, a.Request, "host-header")
 }
 
 // matchesIn reports whether a request under a name meets the rule's conditions on some fields.
@@ -61,11 +61,11 @@ func (rule listenerRule) matchesIn(name Name, r Request, fields ...string) bool 
 		return !slices.Contains(fields, c.GetField())
 	})
 	rules, err := loadbalancer.CompileRules([]*elbv2v1.Rule{{Conditions: conditions}})
-	target, urlErr := url.Parse(name.pathFor(r))
+	target, urlErr := url.Parse(name.PathFor(r))
 	if err != nil || urlErr != nil {
 		return true
 	}
-	return rules.Match(&loadbalancer.Request{Method: r.verb, Host: name.Host, URL: target}) != nil
+	return rules.Match(&loadbalancer.Request{Method: r.Verb, Host: name.Host, URL: target}) != nil
 }
 
 func (rule listenerRule) testsHost() bool {
@@ -95,55 +95,49 @@ func usesRegex(c *elbv2v1.RuleCondition) bool {
 	return len(c.GetRegexValues())+len(c.GetPathPatternConfig().GetRegexValues())+len(c.GetHttpHeaderConfig().GetRegexValues()) > 0
 }
 
-// findUntriedRules adds a doubt for each rule, in front of the API or behind it, whose effect no attempt has shown.
-func (r *review) findUntriedRules() {
-	if len(r.listenerRules()) == 0 {
-		return
+// UntriedRule is a listener rule, in front of an API or behind it, whose effect no attempt has shown.
+type UntriedRule struct {
+	Priority, Balancer string
+	// HasRegex is set if the check cannot make up a request for the rule, because a condition is a regular expression.
+	HasRegex bool
+}
+
+// UntriedRules returns the untried rules of the listeners that the stage's requests pass.
+func (r *StageResult) UntriedRules() (untried []UntriedRule) {
+	rules := r.survey.listenerRules()
+	if len(rules) == 0 {
+		return nil
 	}
-	attempts := slices.DeleteFunc(slices.Concat(r.attempts(), r.attemptsByName()), func(a *attempt) bool {
-		return !a.nameWorks && !(a.Verdict.GetsThrough() && a.enters())
+	attempts := slices.DeleteFunc(slices.Concat(r.Attempts(), r.AttemptsByName()), func(a *Attempt) bool {
+		return !a.NameWorks && !(a.Verdict.GetsThrough() && a.Enters())
 	})
-	attempts = append(attempts, r.attemptsOfFrontRules()...)
+	attempts = append(attempts, r.AttemptsOfFrontRules()...)
 	isTried := func(rule listenerRule) bool {
-		return slices.ContainsFunc(attempts, func(a *attempt) bool {
+		return slices.ContainsFunc(attempts, func(a *Attempt) bool {
 			h := a.hopOf(rule)
 			return h != nil && (len(rule.GetTransforms()) == 0 || rewrites(h))
 		})
 	}
-	for _, rule := range r.listenerRules() {
-		if !slices.ContainsFunc(attempts, func(a *attempt) bool { return a.passesListenerOf(rule) && !rule.excludesHost(a) }) {
+	for _, rule := range rules {
+		if !slices.ContainsFunc(attempts, func(a *Attempt) bool { return a.passesListenerOf(rule) && !rule.excludesHost(a) }) {
 			continue
 		}
 		isLikeTriedRule := func(other listenerRule) bool { return rule.actsLike(other) && isTried(other) }
-		reason := "has a regular expression, so its targets were not tried"
-		switch {
-		case slices.ContainsFunc(rule.GetConditions(), usesRegex):
-		case r.result.applicableRules[rule] && rule.mayFail() && !isTried(rule) && !slices.ContainsFunc(r.listenerRules(), isLikeTriedRule):
-			reason = "may act on real requests, but acted on none that the check has made up"
-		default:
-			continue
+		hasRegex := slices.ContainsFunc(rule.GetConditions(), usesRegex)
+		if hasRegex || r.applicableRules[rule] && rule.mayFail() && !isTried(rule) && !slices.ContainsFunc(rules, isLikeTriedRule) {
+			untried = append(untried, UntriedRule{rule.GetPriority(), rule.balancer, hasRegex})
 		}
-		cause := fmt.Sprintf("The listener rule %s of %s %s.", rule.GetPriority(), rule.balancer, reason)
-		r.add(untriedRule.about(r.result.String(), cause, followRule))
 	}
+	return untried
 }
 
-const followRule = "Follow a matching request with `postern vpc why`, and then accept this doubt."
-
-// stopsBesideForwardingRule reports whether a listener's default action has refused an attempt, although one of the
+// StopsBesideForwardingRule reports whether a listener's default action has refused an attempt, although one of the
 // listener's rules may forward similar requests.
-func (r *review) stopsBesideForwardingRule(a *attempt) bool {
-	if a == nil || a.stoppedAt() != reach.KindRule || !strings.HasSuffix(a.Path.Reason.GetDetail(), reach.NoTarget) {
+func (s *Survey) StopsBesideForwardingRule(a *Attempt) bool {
+	if a == nil || a.StoppedAt() != reach.KindRule || !strings.HasSuffix(a.Path.Reason.GetDetail(), reach.NoTarget) {
 		return false
 	}
-	return slices.ContainsFunc(r.listenerRules(), func(rule listenerRule) bool {
+	return slices.ContainsFunc(s.listenerRules(), func(rule listenerRule) bool {
 		return rule.forwards() && a.passesListenerOf(rule) && !rule.excludesHost(a)
 	})
-}
-
-// onlyByRule returns the doubt about a name under which only the requests that match a listener rule can get through.
-func (r *review) onlyByRule(a *attempt) *adminv1.Finding {
-	f := r.findingOf(untriedRule, a, "Only requests that match a listener rule can get through as "+a.name.description+".")
-	f.Fix = followRule
-	return f
 }

@@ -31,7 +31,7 @@ func (a *server) Check(ctx context.Context, req *adminv1.CheckRequest) (*adminv1
 		return nil, err
 	}
 	tracer.cfg.Questions = &storedQuestions{Questions: a.cfg.Questions}
-	return access.Check(ctx, access.Config{
+	survey := access.Config{
 		View:    v,
 		Account: account,
 		Explain: func(question *adminv1.ExplainConnectionRequest) (*adminv1.ExplainConnectionResponse, error) {
@@ -43,8 +43,8 @@ func (a *server) Check(ctx context.Context, req *adminv1.CheckRequest) (*adminv1
 		SilentEdges:  slices.Sorted(maps.Keys(edges.response.GetUnaskedEdges())),
 		EndpointHost: dnschange.EndpointHost,
 		InstanceRole: iam.InstanceRoleARN,
-		EditedSince:  a.cfg.EditedSince,
-	}, req)
+	}
+	return access.Check(ctx, access.Project{Config: survey, EditedSince: a.cfg.EditedSince}, req)
 }
 
 // storedQuestions asks edges and DNS servers only once what many traces of one check have in common: the answers for a
