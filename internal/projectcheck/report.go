@@ -1,5 +1,5 @@
 // Package projectcheck is the client's side of `postern check`. It collects the cluster's report, compares the report
-// with a file of expected access, and draws the conclusion. Package controlplane/diagnose/access computes the report.
+// with a file of expected access, and draws the conclusion. Package controlplane/diagnose/finding computes the report.
 package projectcheck
 
 import (

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/posternhq/postern/controlplane/diagnose/access"
+	"github.com/posternhq/postern/controlplane/diagnose/finding"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/dnschange"
 	"github.com/posternhq/postern/controlplane/service/iam"
@@ -44,7 +45,7 @@ func (a *server) Check(ctx context.Context, req *adminv1.CheckRequest) (*adminv1
 		EndpointHost: dnschange.EndpointHost,
 		InstanceRole: iam.InstanceRoleARN,
 	}
-	return access.Check(ctx, access.Project{Config: survey, EditedSince: a.cfg.EditedSince}, req)
+	return finding.Check(ctx, finding.Project{Config: survey, EditedSince: a.cfg.EditedSince}, req)
 }
 
 // storedQuestions asks edges and DNS servers only once what many traces of one check have in common: the answers for a

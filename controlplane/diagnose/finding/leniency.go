@@ -1,9 +1,10 @@
-package access
+package finding
 
 import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/controlplane/diagnose/internal/distinct"
 	"github.com/posternhq/postern/controlplane/model/leniency"
 	"github.com/posternhq/postern/controlplane/model/mark"
@@ -54,7 +55,7 @@ func (r *review) addDoubtsOfTraces(all *report) {
 				all.add(Kind{Name: d.GetName(), Severity: doubt}, r.shownBy(a, d.GetText()))
 			}
 		}
-		if slices.ContainsFunc(a.Paths, (*Path).LacksProgram) {
+		if slices.ContainsFunc(a.Paths, (*access.Path).LacksProgram) {
 			all.scope = distinct.Append(all.scope, "The ports of the programs behind "+r.result.String()+", because none is running.")
 		}
 	}

@@ -1,8 +1,9 @@
-package access
+package finding
 
 import (
 	"slices"
 
+	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -25,7 +26,7 @@ func (r *review) findClosure() closure {
 	switch {
 	case len(r.result.Requests) == 0:
 		return closedWithoutMethod
-	case r.anyVerdict(func(v Verdict) bool { return v.GetsThrough() || !v.IsJudged() }):
+	case r.anyVerdict(func(v access.Verdict) bool { return v.GetsThrough() || !v.IsJudged() }):
 		return notClosed
 	case r.result.AdmitsNobody():
 		return closedByPolicy
@@ -38,7 +39,7 @@ func (r *review) findClosure() closure {
 }
 
 // stopOfStage is like stopOf, but the example is nil if the project has no client at all.
-func (r *review) stopOfStage(example *Attempt, summary string) problem {
+func (r *review) stopOfStage(example *access.Attempt, summary string) problem {
 	if example == nil {
 		cause := summary + " There is no VPC with a subnet."
 		return problem{subject: r.result.String(), cause: cause, hopFix: fixes[hopkind.Name]}
@@ -46,7 +47,7 @@ func (r *review) stopOfStage(example *Attempt, summary string) problem {
 	return r.stopOf(example, summary)
 }
 
-func missingStage(c *check, a *API) []problem {
+func missingStage(c *check, a *access.API) []problem {
 	if len(c.SilentEdges) > 0 {
 		return nil
 	}
@@ -68,7 +69,7 @@ func closedStage(r *review) []problem {
 	}
 	example := furthest(r.mainAttempts())
 	p := r.stopOfStage(example, "Nobody can call the stage.")
-	if example != nil && example.Path.Verdict == NeedsCredentials {
+	if example != nil && example.Path.Verdict == access.NeedsCredentials {
 		p.cause = "Nobody can call the stage, because the policies refuse every caller that reaches it, even with credentials."
 		p.hopFix = fixes[hopkind.Policies]
 	}
@@ -82,8 +83,8 @@ func closedStage(r *review) []problem {
 
 // otherObstacle returns an attempt from another VPC that stops elsewhere than an example does, or nil. The check cannot know
 // which of the two VPCs is meant to call.
-func (r *review) otherObstacle(example *Attempt) *Attempt {
-	return furthest(slices.DeleteFunc(r.mainAttempts(), func(a *Attempt) bool {
+func (r *review) otherObstacle(example *access.Attempt) *access.Attempt {
+	return furthest(slices.DeleteFunc(r.mainAttempts(), func(a *access.Attempt) bool {
 		vpc := a.Client.Caller.VPC
 		isUnrelated := vpc == nil || vpc.GetVpc().GetVpc().GetIsDefault() || a.StoppedAt() == hopkind.Name
 		return isUnrelated || example == nil ||
@@ -131,7 +132,7 @@ func (r *review) describeUnseenCallers() string {
 	return ""
 }
 
-func (r *review) hasVPNGateway(e *Endpoint) bool {
+func (r *review) hasVPNGateway(e *access.Endpoint) bool {
 	for gateway := range r.View.List(statev1.Type_TYPE_VPN_GATEWAY, e.Key.GetAccount(), e.Key.GetRegion(), "") {
 		if slices.ContainsFunc(gateway.GetVpnGateway().GetVpcAttachments(), func(a *ec2v1.VpcAttachment) bool {
 			return a.GetVpcId() == e.GetVpcId() && a.GetState() == "attached"

@@ -1,9 +1,10 @@
-package access
+package finding
 
 import (
 	"fmt"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dataplane/compile"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
@@ -12,7 +13,7 @@ import (
 )
 
 // uncallable returns the problem that nobody can have the credentials for a method. An empty fix means that of the row.
-func (r *review) uncallable(a *Attempt, method, reason, fix string) []problem {
+func (r *review) uncallable(a *access.Attempt, method, reason, fix string) []problem {
 	return []problem{r.shownBy(a, "Nobody can call "+method+", because "+reason+".").withFix(fix)}
 }
 
@@ -36,7 +37,7 @@ func missingKey(r *review) []problem {
 }
 
 // attemptWithoutKey returns the first attempt whose method requires an API key that no usage plan supplies, or nil.
-func (r *review) attemptWithoutKey() (first *Attempt, hasPlan bool) {
+func (r *review) attemptWithoutKey() (first *access.Attempt, hasPlan bool) {
 	examined := map[string]bool{}
 	for _, a := range r.result.Attempts() {
 		m, _ := r.result.Deployments[0].MethodOf(a.Request)
@@ -52,7 +53,7 @@ func (r *review) attemptWithoutKey() (first *Attempt, hasPlan bool) {
 }
 
 // searchUsagePlans reports whether a usage plan includes the stage, and whether one has a key that can call a method.
-func (r *review) searchUsagePlans(m Method) (hasPlan, hasKey bool) {
+func (r *review) searchUsagePlans(m access.Method) (hasPlan, hasKey bool) {
 	stage := r.result.Record.GetKey()
 	for plan := range r.View.List(statev1.Type_TYPE_USAGE_PLAN, stage.GetAccount(), stage.GetRegion(), "") {
 		for _, one := range plan.GetUsagePlan().GetApiStages() {
@@ -80,7 +81,7 @@ func (c *check) hasEnabledKey(plan *statev1.Key) bool {
 }
 
 // admitsNoRequest reports whether a usage plan has a limit of 0 for a method of one of its stages.
-func admitsNoRequest(plan *apigatewayv1.UsagePlan, stage *apigatewayv1.ApiStage, m Method) bool {
+func admitsNoRequest(plan *apigatewayv1.UsagePlan, stage *apigatewayv1.ApiStage, m access.Method) bool {
 	limits := &edgev1.UsagePlan{ApiStages: plan.GetApiStages(), Throttle: plan.GetThrottle(), Quota: plan.GetQuota()}
 	return compile.NewUsagePlan(limits).AdmitsNoRequest(stage.GetApiId(), stage.GetStage(), m.Path, m.Verb)
 }

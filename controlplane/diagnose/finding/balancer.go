@@ -1,4 +1,4 @@
-package access
+package finding
 
 import (
 	"fmt"
@@ -6,19 +6,20 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/controlplane/model/reach"
 )
 
 // missingTargets finds a listener rule behind the API that responds with a server error, or a verb of a method whose
 // requests all end at rules that call no target.
 func missingTargets(r *review) []problem {
-	var unserved []*Attempt
+	var unserved []*access.Attempt
 	forwarded := map[string]bool{}
 	// requiredHeaders holds a header with which a client could have a request forwarded.
 	requiredHeaders := map[string]string{}
 	for _, a := range r.mainAttempts() {
 		switch rule := a.RuleBehindAPI(); {
-		case rule == nil || a.Request.Method == Method{}:
+		case rule == nil || a.Request.Method == access.Method{}:
 		case !strings.HasPrefix(rule.GetDetail(), reach.Forwarded):
 			if rule.GetPasses() {
 				unserved = append(unserved, a)
@@ -40,7 +41,7 @@ func missingTargets(r *review) []problem {
 			fix = "Let the integration set the header. Accept this doubt if clients send it."
 		case !forwarded[a.Request.Key()]:
 			requests = "every request to " + a.Request.Key() + " that was tried"
-		case !isRewrite && a.Path.GetStatus() >= http.StatusInternalServerError && rule.GetSubject() != DefaultRule:
+		case !isRewrite && a.Path.GetStatus() >= http.StatusInternalServerError && rule.GetSubject() != access.DefaultRule:
 			requests = a.String()
 		default:
 			continue
@@ -70,29 +71,29 @@ func divertedRequests(r *review) []problem {
 
 // endsByDesign reports whether a listener rule answers the attempt itself, or forwards it to another working backend.
 // A server error does not count, and neither does the default action, which also takes the requests of a forgotten method.
-func endsByDesign(a *Attempt) bool {
+func endsByDesign(a *access.Attempt) bool {
 	detail := a.Path.Reason.GetDetail()
-	isDefaultAction := a.Path.Reason.GetSubject() == DefaultRule
+	isDefaultAction := a.Path.Reason.GetSubject() == access.DefaultRule
 	isServerError := a.Path.GetStatus() >= http.StatusInternalServerError
 	switch {
-	case a.Verdict == Partial:
+	case a.Verdict == access.Partial:
 		return false
 	case a.StoppedAt() == reach.KindRule && (isDefaultAction || isServerError):
 		return false
 	case a.ReachesOtherAPI() || strings.HasSuffix(detail, reach.NoTarget) || strings.Contains(detail, reach.NoProgram):
 		return true
 	}
-	return !a.Path.Enters && !slices.ContainsFunc(a.Path.GetHops(), Blocks)
+	return !a.Path.Enters && !slices.ContainsFunc(a.Path.GetHops(), access.Blocks)
 }
 
 // nameOfOtherServers finds a load balancer that passes the requests under a name to other servers than the API.
-func nameOfOtherServers(r *review, name Name) []problem {
+func nameOfOtherServers(r *review, name access.Name) []problem {
 	attempts := r.attemptsUnder(name)
-	if slices.ContainsFunc(attempts, func(a *Attempt) bool { return a.NameWorks || a.Arrives() || a.ReachesOtherAPI() }) {
+	if slices.ContainsFunc(attempts, func(a *access.Attempt) bool { return a.NameWorks || a.Arrives() || a.ReachesOtherAPI() }) {
 		return nil
 	}
 	for _, a := range attempts {
-		if met := a.RulesBeforeAPI(); len(met) > 0 && slices.ContainsFunc(a.Paths, (*Path).ReachesTarget) {
+		if met := a.RulesBeforeAPI(); len(met) > 0 && slices.ContainsFunc(a.Paths, (*access.Path).ReachesTarget) {
 			cause := fmt.Sprintf("Under the name %s, the listener rule %s forwards %s to another server than the API.",
 				name.Description, met[len(met)-1].GetSubject(), a.Request.Key())
 			const fix = "Correct the conditions of the rule that leads to the endpoint. " +
@@ -136,7 +137,7 @@ func stageBehindRule(r *review) []problem {
 }
 
 // nameBehindRule is like stageBehindRule, for one name of the stage.
-func nameBehindRule(r *review, name Name) []problem {
+func nameBehindRule(r *review, name access.Name) []problem {
 	example := r.stopOfName(name)
 	if !r.StopsBesideForwardingRule(example) {
 		return nil
@@ -144,6 +145,6 @@ func nameBehindRule(r *review, name Name) []problem {
 	return r.onlyByRule(example)
 }
 
-func (r *review) onlyByRule(a *Attempt) []problem {
+func (r *review) onlyByRule(a *access.Attempt) []problem {
 	return []problem{r.stopOf(a, "Only requests that match a listener rule can get through as "+a.Name.Description+".")}
 }

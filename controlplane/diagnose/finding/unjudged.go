@@ -1,10 +1,11 @@
-package access
+package finding
 
 import (
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/controlplane/diagnose/internal/distinct"
 	"github.com/posternhq/postern/internal/display/progress"
 )
@@ -16,7 +17,7 @@ func unjudgedCallers(r *review) []problem {
 	}
 	for _, c := range r.stage.GetCallers() {
 		for _, m := range c.GetMethods() {
-			if !Verdict(m.GetVerdict()).IsJudged() {
+			if !access.Verdict(m.GetVerdict()).IsJudged() {
 				cause := fmt.Sprintf("%s from %s could not be followed to its end: %s.",
 					m.GetMethods()[0], c.GetCaller(), strings.TrimSuffix(m.GetDetail(), "."))
 				return []problem{{subject: r.result.String(), cause: cause, command: m.GetCommand()}}
@@ -27,7 +28,7 @@ func unjudgedCallers(r *review) []problem {
 }
 
 // formerStages finds an API without a stage that a silent edge may still serve.
-func formerStages(c *check, a *API) []problem { return c.silentEdges(a.Label) }
+func formerStages(c *check, a *access.API) []problem { return c.silentEdges(a.Label) }
 
 func (c *check) silentEdges(subject string, more ...string) []problem {
 	edges := distinct.Append(slices.Clone(c.SilentEdges), more...)

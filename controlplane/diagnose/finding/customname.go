@@ -1,15 +1,16 @@
-package access
+package finding
 
 import (
 	"slices"
 
+	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/controlplane/model/routing"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
 // perName returns a rule that applies another rule to each custom domain name of the stage.
-func perName(find func(*review, Name) []problem) stageRule {
+func perName(find func(*review, access.Name) []problem) stageRule {
 	return func(r *review) (found []problem) {
 		for _, name := range r.result.Names {
 			if name.IsCustom {
@@ -21,7 +22,7 @@ func perName(find func(*review, Name) []problem) stageRule {
 }
 
 // attemptsUnder returns the attempts under a name, of the clients that get through by any name.
-func (r *review) attemptsUnder(name Name) (attempts []*Attempt) {
+func (r *review) attemptsUnder(name access.Name) (attempts []*access.Attempt) {
 	for _, c := range r.result.Clients {
 		for _, a := range c.ByName {
 			if a.Name.Description == name.Description {
@@ -33,10 +34,10 @@ func (r *review) attemptsUnder(name Name) (attempts []*Attempt) {
 }
 
 // stopOfName returns an example if nobody can call the stage by a name, although other names work.
-func (r *review) stopOfName(name Name) *Attempt {
+func (r *review) stopOfName(name access.Name) *access.Attempt {
 	attempts := r.attemptsUnder(name)
 	// A name that leads to another API may be this API's as well, after a failover.
-	mayWork := func(a *Attempt) bool { return a.NameWorks || a.ReachesOtherAPI() || a.Verdict != Blocked }
+	mayWork := func(a *access.Attempt) bool { return a.NameWorks || a.ReachesOtherAPI() || a.Verdict != access.Blocked }
 	if slices.ContainsFunc(attempts, mayWork) {
 		return nil
 	}
@@ -44,7 +45,7 @@ func (r *review) stopOfName(name Name) *Attempt {
 }
 
 // stoppedName finds a name that resolves, but leads nobody to the stage.
-func stoppedName(r *review, name Name) []problem {
+func stoppedName(r *review, name access.Name) []problem {
 	example := r.stopOfName(name)
 	if example == nil || example.StoppedAt() == hopkind.Name || r.StopsBesideForwardingRule(example) {
 		return nil
@@ -58,7 +59,7 @@ func closedDomains(r *review) (found []problem) {
 	for _, name := range r.result.ClosedNames() {
 		cause := "Nobody can call the stage as " + name.Domain.Name + ", because the policy of that domain name or of the endpoint " +
 			"refuses every request for " + name.Domain.ARN + "."
-		attempts := slices.DeleteFunc(r.result.AttemptsByName(), func(a *Attempt) bool { return a.Name.Domain != name.Domain })
+		attempts := slices.DeleteFunc(r.result.AttemptsByName(), func(a *access.Attempt) bool { return a.Name.Domain != name.Domain })
 		p := r.shownBy(furthest(attempts), cause)
 		found = append(found, p.withFix("Allow execute-api:Invoke for that ARN in both policies."))
 	}
@@ -80,10 +81,10 @@ func unmappedDomains(c *check) (found []problem, _ error) {
 }
 
 // partialName finds a name that works for some callers, but fails for one that resolves it and may call the stage.
-func partialName(r *review, name Name) []problem {
+func partialName(r *review, name access.Name) []problem {
 	// served holds the callers for which the name works from any subnet.
-	served := map[*Caller]bool{}
-	var failed []*Attempt
+	served := map[*access.Caller]bool{}
+	var failed []*access.Attempt
 	for _, c := range r.result.Clients {
 		for _, a := range c.ByName {
 			switch {
@@ -98,18 +99,18 @@ func partialName(r *review, name Name) []problem {
 	if len(served) == 0 {
 		return nil
 	}
-	failed = slices.DeleteFunc(failed, func(a *Attempt) bool { return served[a.Client.Caller] })
+	failed = slices.DeleteFunc(failed, func(a *access.Attempt) bool { return served[a.Client.Caller] })
 	return r.furthestStop(failed, "The name "+name.Description+" works only for some of the stage's callers.")
 }
 
 // isLetDownBy reports whether an attempt fails under a name that its client probably uses. A public record resolves
 // everywhere, so a stop in the network counts only for a deployed client that has no other name of the API.
-func (r *review) isLetDownBy(c ClientAtStage, a *Attempt) bool {
+func (r *review) isLetDownBy(c access.ClientAtStage, a *access.Attempt) bool {
 	switch {
-	case a.Verdict != Blocked || a.StoppedAt() == hopkind.Name || a.ReachesOtherAPI() || len(c.Groups) > 0:
+	case a.Verdict != access.Blocked || a.StoppedAt() == hopkind.Name || a.ReachesOtherAPI() || len(c.Groups) > 0:
 		return false
 	case slices.Contains([]string{hopkind.TLS, hopkind.API, hopkind.Policies}, a.StoppedAt()):
 		return true
 	}
-	return r.isOwnCaller(c) && !slices.ContainsFunc(c.ByName, (*Attempt).WorksByOwnName)
+	return r.isOwnCaller(c) && !slices.ContainsFunc(c.ByName, (*access.Attempt).WorksByOwnName)
 }

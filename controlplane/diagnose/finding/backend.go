@@ -1,4 +1,4 @@
-package access
+package finding
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/controlplane/diagnose/internal/distinct"
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/internal/display/progress"
@@ -16,7 +17,7 @@ func unreachableBackends(r *review) (found []problem) {
 	for _, f := range r.backendFailures() {
 		switch {
 		case lacksService(f.example):
-		case f.example.Verdict == Partial:
+		case f.example.Verdict == access.Partial:
 			found = append(found, r.stopOf(f.example, f.backend()+" is reached only by some connections."))
 		default:
 			found = append(found, r.stopOf(f.example, f.backend()+" cannot be reached."))
@@ -34,13 +35,13 @@ func missingServices(r *review) (found []problem) {
 	return found
 }
 
-func lacksService(a *Attempt) bool {
+func lacksService(a *access.Attempt) bool {
 	return strings.Contains(a.Path.Reason.GetDetail(), reach.NoService)
 }
 
 // backendFailure is one cause for which backends fail, with the methods that it affects.
 type backendFailure struct {
-	example *Attempt
+	example *access.Attempt
 	methods []string
 }
 
@@ -72,12 +73,12 @@ func (r *review) backendFailures() (failures []*backendFailure) {
 }
 
 // failsBehindAPI reports whether the API's backend or the function of its authorizer fails on a path.
-func failsBehindAPI(p *Path) bool {
-	if p.Verdict == Partial {
+func failsBehindAPI(p *access.Path) bool {
+	if p.Verdict == access.Partial {
 		i := slices.Index(p.GetHops(), p.Reason)
-		return slices.ContainsFunc(p.GetHops()[:i], ConcernsBackend)
+		return slices.ContainsFunc(p.GetHops()[:i], access.ConcernsBackend)
 	}
-	return p.Verdict == BackendFails || p.Enters && p.Verdict == Blocked && p.Reason.GetKind() == hopkind.Authorizer
+	return p.Verdict == access.BackendFails || p.Enters && p.Verdict == access.Blocked && p.Reason.GetKind() == hopkind.Authorizer
 }
 
 // failingMocks finds the mocks that respond with a server error, which may or may not be intended.

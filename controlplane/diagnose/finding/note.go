@@ -1,13 +1,14 @@
-package access
+package finding
 
 import (
 	"slices"
 
+	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/controlplane/diagnose/internal/distinct"
 )
 
 func undeployedChanges(r *review) []problem {
-	isCurrent := func(d *Deployment) bool { return !r.editedSince(r.View, r.result.API.Record, d.ID) }
+	isCurrent := func(d *access.Deployment) bool { return !r.editedSince(r.View, r.result.API.Record, d.ID) }
 	if slices.ContainsFunc(r.result.Deployments, isCurrent) {
 		return nil
 	}
@@ -24,15 +25,15 @@ func openPolicy(r *review) []problem {
 }
 
 func singleZoneEndpoints(r *review) (found []problem) {
-	working := slices.DeleteFunc(slices.Clone(r.result.Clients), func(c ClientAtStage) bool { return len(c.ByName) == 0 })
-	var used []*Endpoint
+	working := slices.DeleteFunc(slices.Clone(r.result.Clients), func(c access.ClientAtStage) bool { return len(c.ByName) == 0 })
+	var used []*access.Endpoint
 	for _, c := range working {
 		for _, p := range c.ByName[0].Paths {
 			used = distinct.Append(used, r.EndpointsAt(p.GetAddress())...)
 		}
 	}
 	for _, e := range used {
-		isReached := slices.ContainsFunc(working, func(c ClientAtStage) bool { return c.Reaches(e) })
+		isReached := slices.ContainsFunc(working, func(c access.ClientAtStage) bool { return c.Reaches(e) })
 		if zones := e.Zones(); len(zones) == 1 && isReached {
 			name := r.Label(e.GetVpcEndpointId())
 			cause := "The endpoint " + name + " exists only in " + zones[0] + ", so its callers fail with that zone."
@@ -43,7 +44,7 @@ func singleZoneEndpoints(r *review) (found []problem) {
 }
 
 // workingAttempt returns an attempt that gets through, or nil.
-func (r *review) workingAttempt() *Attempt {
+func (r *review) workingAttempt() *access.Attempt {
 	for _, c := range r.result.Clients {
 		if len(c.ByName) > 0 {
 			return c.ByName[0]

@@ -1,20 +1,21 @@
-package access
+package finding
 
 import (
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/controlplane/model/reach"
 )
 
 // stoppedStandby finds a name that works for a client now, but has an address at which its requests would stop.
 func stoppedStandby(r *review) []problem {
-	var stopped []*Attempt
+	var stopped []*access.Attempt
 	for _, a := range r.result.AttemptsByName() {
-		if a.Standby == nil || !a.NameWorks || a.Verdict == Blocked || a.Verdict == Partial {
+		if a.Standby == nil || !a.NameWorks || a.Verdict == access.Blocked || a.Verdict == access.Partial {
 			continue
 		}
 		for _, p := range a.Standby.Paths {
-			if one := a.Standby.Along(p); p.Verdict == Blocked && !endsAtIntendedStandby(one) {
+			if one := a.Standby.Along(p); p.Verdict == access.Blocked && !endsAtIntendedStandby(one) {
 				stopped = append(stopped, one)
 			}
 		}
@@ -28,15 +29,15 @@ func stoppedStandby(r *review) []problem {
 
 // endsAtIntendedStandby reports whether a stopped path ends at something that may replace the API on purpose: another API,
 // which is judged by itself, a fixed page, a server, or a host outside of the project.
-func endsAtIntendedStandby(a *Attempt) bool {
+func endsAtIntendedStandby(a *access.Attempt) bool {
 	p := a.Path
 	return a.ReachesOtherAPI() || strings.Contains(p.Reason.GetDetail(), reach.NoTarget) || p.LacksProgram() ||
 		leavesProject(p.ConnectionPath, p.Reason)
 }
 
 // stoppedAfterFailover finds a name that leads to another API now, and would lead nobody to the stage after a failover.
-func stoppedAfterFailover(r *review, name Name) []problem {
-	var failed []*Attempt
+func stoppedAfterFailover(r *review, name access.Name) []problem {
+	var failed []*access.Attempt
 	for _, a := range r.attemptsUnder(name) {
 		if a.NameWorks {
 			return nil
@@ -45,7 +46,7 @@ func stoppedAfterFailover(r *review, name Name) []problem {
 			continue
 		}
 		for _, p := range a.Standby.Paths {
-			if p.Enters && p.Verdict != Blocked {
+			if p.Enters && p.Verdict != access.Blocked {
 				return nil
 			}
 			if other := a.Standby.Along(p); !other.ReachesOtherAPI() {

@@ -1,8 +1,9 @@
-package access
+package finding
 
 import (
 	"slices"
 
+	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/controlplane/diagnose/internal/distinct"
 	"github.com/posternhq/postern/internal/display/progress"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
@@ -37,16 +38,16 @@ func stoppedCallers(r *review) []problem {
 
 // stoppedDeployedCaller returns an example if imagined clients can call the stage, but the project's own functions and
 // instances cannot. isCertain says that this is certainly a mistake.
-func (r *review) stoppedDeployedCaller() (example *Attempt, isCertain bool) {
-	if !r.result.API.IsPrivate || !r.anyVerdict(Verdict.GetsThrough) || r.hasLinkedCaller() {
+func (r *review) stoppedDeployedCaller() (example *access.Attempt, isCertain bool) {
+	if !r.result.API.IsPrivate || !r.anyVerdict(access.Verdict.GetsThrough) || r.hasLinkedCaller() {
 		return nil, false
 	}
-	var stopped []*Attempt
+	var stopped []*access.Attempt
 	anyClientPasses := false
 	// admitted holds the networks from which the API accepts a request without credentials.
 	admitted := map[string]bool{}
 	for _, c := range r.result.Clients {
-		isCaller := c.Caller.Kind != KindVPC && !r.IsBackend(c.Client)
+		isCaller := c.Caller.Kind != access.KindVPC && !r.IsBackend(c.Client)
 		for _, request := range r.result.Requests {
 			if r.isPreflight(request.Key()) {
 				continue
@@ -64,7 +65,7 @@ func (r *review) stoppedDeployedCaller() (example *Attempt, isCertain bool) {
 			stopped = append(stopped, c.Attempts...)
 		}
 	}
-	example = furthest(slices.DeleteFunc(stopped, func(a *Attempt) bool { return r.isPreflight(a.Request.Key()) }))
+	example = furthest(slices.DeleteFunc(stopped, func(a *access.Attempt) bool { return r.isPreflight(a.Request.Key()) }))
 	if example == nil {
 		return nil, false
 	}
@@ -78,9 +79,9 @@ func (r *review) stoppedDeployedCaller() (example *Attempt, isCertain bool) {
 }
 
 // onlyImaginedClients returns the clients that can call a private stage. It returns nothing if one of them is deployed.
-func (r *review) onlyImaginedClients() []ClientAtStage {
+func (r *review) onlyImaginedClients() []access.ClientAtStage {
 	working := r.workingClients()
-	isDeployed := func(c ClientAtStage) bool { return c.Caller.Kind != KindVPC }
+	isDeployed := func(c access.ClientAtStage) bool { return c.Caller.Kind != access.KindVPC }
 	if !r.result.API.IsPrivate || slices.ContainsFunc(working, isDeployed) || r.hasLinkedCaller() {
 		return nil
 	}
@@ -88,9 +89,9 @@ func (r *review) onlyImaginedClients() []ClientAtStage {
 }
 
 // workingClients returns the clients that can call a method, preflight requests aside.
-func (r *review) workingClients() []ClientAtStage {
-	return slices.DeleteFunc(slices.Clone(r.result.Clients), func(c ClientAtStage) bool {
-		return !slices.ContainsFunc(r.result.Requests, func(request Request) bool {
+func (r *review) workingClients() []access.ClientAtStage {
+	return slices.DeleteFunc(slices.Clone(r.result.Clients), func(c access.ClientAtStage) bool {
+		return !slices.ContainsFunc(r.result.Requests, func(request access.Request) bool {
 			return !r.isPreflight(request.Key()) && c.VerdictOf(request).GetsThrough()
 		})
 	})
@@ -126,7 +127,7 @@ func (r *review) requiredGroups() (ids []string) {
 }
 
 func (r *review) isClientGroup(id string) bool {
-	return !slices.ContainsFunc(r.Endpoints(), func(e *Endpoint) bool { return e.HasGroup(id) })
+	return !slices.ContainsFunc(r.Endpoints(), func(e *access.Endpoint) bool { return e.HasGroup(id) })
 }
 
 func (r *review) stopWithout(groups []string) []problem {
@@ -134,15 +135,15 @@ func (r *review) stopWithout(groups []string) []problem {
 	for _, id := range groups {
 		names = distinct.Append(names, r.Label(id))
 	}
-	usual := slices.DeleteFunc(r.mainAttempts(), func(a *Attempt) bool { return len(a.Client.Groups) > 0 })
+	usual := slices.DeleteFunc(r.mainAttempts(), func(a *access.Attempt) bool { return len(a.Client.Groups) > 0 })
 	return r.furthestStop(usual,
 		"Only a client with the security group "+progress.Names(names, 3)+" can call the stage, and none is deployed.")
 }
 
 // stoppedZones finds the VPCs whose clients get through in one availability zone, and in no subnet of another.
 func stoppedZones(r *review) (found []problem) {
-	var vpcs []*Caller
-	zones := map[*Caller][]string{}
+	var vpcs []*access.Caller
+	zones := map[*access.Caller][]string{}
 	for _, c := range r.onlyImaginedClients() {
 		vpcs = distinct.Append(vpcs, c.Caller)
 		zones[c.Caller] = distinct.Append(zones[c.Caller], c.Zone)
@@ -156,7 +157,7 @@ func stoppedZones(r *review) (found []problem) {
 	return found
 }
 
-func (r *review) attemptsOutsideZone(vpc *Caller, zone string) (attempts []*Attempt) {
+func (r *review) attemptsOutsideZone(vpc *access.Caller, zone string) (attempts []*access.Attempt) {
 	for _, c := range r.result.Clients {
 		if c.Caller != vpc || c.Zone == zone {
 			continue

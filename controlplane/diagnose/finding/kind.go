@@ -1,8 +1,9 @@
-package access
+package finding
 
 import (
 	"slices"
 
+	"github.com/posternhq/postern/controlplane/diagnose/access"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -19,7 +20,7 @@ type Kind struct {
 	// inStage holds the rules for each stage.
 	inStage []stageRule
 	// withoutStage is the rule for each API that has no stage, or nil.
-	withoutStage func(*check, *API) []problem
+	withoutStage func(*check, *access.API) []problem
 	// inProject is the rule for the project as a whole, or nil.
 	inProject func(*check) ([]problem, error)
 	// despiteSilentEdges is set if inStage applies even while an edge may serve an older version.

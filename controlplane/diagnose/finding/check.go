@@ -1,4 +1,4 @@
-package access
+package finding
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/controlplane/diagnose/internal/distinct"
 	"github.com/posternhq/postern/controlplane/state"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -20,14 +21,14 @@ const pageDuration = 2 * time.Second
 
 // Project holds what a check needs.
 type Project struct {
-	Config
+	access.Config
 	// EditedSince reports whether an API has been edited since one of its deployments was created.
 	EditedSince func(v *state.View, api *statev1.Record, deploymentID string) bool
 }
 
 // check holds what the reviews of all APIs share.
 type check struct {
-	*Survey
+	*access.Survey
 	editedSince func(v *state.View, api *statev1.Record, deploymentID string) bool
 	warnings    func() []*adminv1.Finding
 }
@@ -35,15 +36,15 @@ type check struct {
 // Check returns the access to one page of APIs, and the findings about them. The first page also has the findings that
 // concern no single API. A request for only some methods or clients yields no findings.
 func Check(ctx context.Context, project Project, req *adminv1.CheckRequest) (*adminv1.CheckResponse, error) {
-	c := &check{Survey: NewSurvey(project.Config, req), editedSince: project.EditedSince}
+	c := &check{Survey: access.NewSurvey(project.Config, req), editedSince: project.EditedSince}
 	c.warnings = sync.OnceValue(c.readWarnings)
 
-	chosen := slices.DeleteFunc(slices.Clone(c.APIs), func(a *API) bool {
+	chosen := slices.DeleteFunc(slices.Clone(c.APIs), func(a *access.API) bool {
 		return len(req.GetApiIds()) > 0 && !slices.Contains(req.GetApiIds(), a.ID)
 	})
 	response := c.NewResponse()
 	response.TotalApis = uint32(len(chosen))
-	remaining := slices.DeleteFunc(chosen, func(a *API) bool { return a.ID <= req.GetPageToken() })
+	remaining := slices.DeleteFunc(chosen, func(a *access.API) bool { return a.ID <= req.GetPageToken() })
 	reports, err := c.reportOnPage(ctx, remaining)
 	if err != nil {
 		return nil, err
@@ -69,7 +70,7 @@ func Check(ctx context.Context, project Project, req *adminv1.CheckRequest) (*ad
 }
 
 // reportOnPage returns the reports on the first APIs, and on at least one.
-func (c *check) reportOnPage(ctx context.Context, apis []*API) ([]*report, error) {
+func (c *check) reportOnPage(ctx context.Context, apis []*access.API) ([]*report, error) {
 	deadline := time.Now().Add(pageDuration)
 	group, ctx := errgroup.WithContext(ctx)
 	// A trace spends a part of its time waiting for edges and DNS servers.
@@ -107,7 +108,7 @@ func (r *report) add(k Kind, problems ...problem) {
 }
 
 // reportOn examines an API, and applies the rules to each of its stages.
-func (c *check) reportOn(a *API) (*report, error) {
+func (c *check) reportOn(a *access.API) (*report, error) {
 	checked, results, err := c.Examine(a)
 	if err != nil {
 		return nil, err

@@ -1,4 +1,4 @@
-package access
+package finding
 
 import (
 	"cmp"
@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/controlplane/diagnose/internal/distinct"
 	"github.com/posternhq/postern/internal/display/progress"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
@@ -15,7 +16,7 @@ import (
 // brokenPaths finds the callers whose requests fail on some of their paths.
 func brokenPaths(r *review) []problem {
 	var callers []string
-	var example *Attempt
+	var example *access.Attempt
 	for _, c := range r.result.Clients {
 		for _, a := range slices.Concat(c.Attempts, c.ByName) {
 			if broken := brokenPath(a); broken != nil && !r.onlyHostsEndpoint(c) {
@@ -35,7 +36,7 @@ func brokenPaths(r *review) []problem {
 func refusedPaths(r *review) []problem {
 	for _, c := range r.result.Clients {
 		for _, a := range c.Attempts {
-			if a.Path.Verdict != NeedsCredentials || brokenPath(a) != nil || !c.VerdictOf(a.Request).GetsThrough() {
+			if a.Path.Verdict != access.NeedsCredentials || brokenPath(a) != nil || !c.VerdictOf(a.Request).GetsThrough() {
 				continue
 			}
 			if way := r.closedWay(c.Client, a); way != "" {
@@ -50,7 +51,7 @@ func refusedPaths(r *review) []problem {
 
 // closedWay describes an address range of a client and an endpoint on the attempt's paths, between which the policies
 // refuse every request. It returns "" unless they may allow requests on another of these ways.
-func (r *review) closedWay(c *Client, a *Attempt) string {
+func (r *review) closedWay(c *access.Client, a *access.Attempt) string {
 	closed := ""
 	anyIsOpen := false
 	for _, p := range a.Paths {
@@ -75,8 +76,10 @@ func (r *review) closedWay(c *Client, a *Attempt) string {
 
 // brokenPath returns a path on which a request stops before the API's checks, although another path gets further. It
 // returns nil if there is none.
-func brokenPath(a *Attempt) *Path {
-	works := func(p *Path) bool { return p.Enters && (p.Verdict.GetsThrough() || p.Verdict == FailsOnAWS) }
+func brokenPath(a *access.Attempt) *access.Path {
+	works := func(p *access.Path) bool {
+		return p.Enters && (p.Verdict.GetsThrough() || p.Verdict == access.FailsOnAWS)
+	}
 	if !slices.ContainsFunc(a.Paths, works) {
 		return nil
 	}
@@ -86,7 +89,7 @@ func brokenPath(a *Attempt) *Path {
 		isLossy := slices.ContainsFunc(p.GetHops(), (*adminv1.Hop).GetPartial)
 		switch {
 		case failsBehindAPI(p) || isNewMethod:
-		case p.Verdict == Blocked:
+		case p.Verdict == access.Blocked:
 			return p
 		case isLossy:
 			lossy := *p
@@ -99,21 +102,21 @@ func brokenPath(a *Attempt) *Path {
 
 // onlyHostsEndpoint reports whether a client is an imagined one in a subnet that seems to be reserved for an endpoint.
 // Network ACLs do not apply within a subnet, so such a client reaches one interface even if it is meant to reach none.
-func (r *review) onlyHostsEndpoint(c ClientAtStage) bool {
-	hostsEndpoint := func(other ClientAtStage) bool {
-		return slices.ContainsFunc(r.Endpoints(), func(e *Endpoint) bool { return slices.Contains(e.GetSubnetIds(), other.Subnet) })
+func (r *review) onlyHostsEndpoint(c access.ClientAtStage) bool {
+	hostsEndpoint := func(other access.ClientAtStage) bool {
+		return slices.ContainsFunc(r.Endpoints(), func(e *access.Endpoint) bool { return slices.Contains(e.GetSubnetIds(), other.Subnet) })
 	}
-	isIntact := func(other ClientAtStage) bool {
-		isBroken := func(a *Attempt) bool { return brokenPath(a) != nil }
+	isIntact := func(other access.ClientAtStage) bool {
+		isBroken := func(a *access.Attempt) bool { return brokenPath(a) != nil }
 		return other.Caller == c.Caller && !hostsEndpoint(other) && len(other.ByName) > 0 && !slices.ContainsFunc(other.ByName, isBroken)
 	}
-	return c.Caller.Kind == KindVPC && hostsEndpoint(c) && slices.ContainsFunc(r.result.Clients, isIntact)
+	return c.Caller.Kind == access.KindVPC && hostsEndpoint(c) && slices.ContainsFunc(r.result.Clients, isIntact)
 }
 
 // dividedSubnets finds the functions that get through from the traced address, but may not from others.
 func dividedSubnets(r *review) (found []problem) {
 	for _, c := range r.result.Clients {
-		if c.Caller.Kind != KindFunction || len(c.ByName) == 0 || !r.result.API.IsPrivate || r.IsBackend(c.Client) {
+		if c.Caller.Kind != access.KindFunction || len(c.ByName) == 0 || !r.result.API.IsPrivate || r.IsBackend(c.Client) {
 			continue
 		}
 		a := c.ByName[0]

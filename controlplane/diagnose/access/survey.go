@@ -1,10 +1,3 @@
-// Package access finds out who can call which API, and what is wrong with a project. `postern check`, the console's
-// access table and its first page all show this one result.
-//
-// The package decides no request by itself. It chooses requests, and asks the trace behind `postern vpc why` about each
-// of them. Those dry runs are the evidence that requests get through. They cannot show that no request does, because
-// paths, headers, signers and addresses are countless. A method therefore counts as blocked only if the network lets a
-// client reach no endpoint, or if the policies provably refuse everything that arrives there (see opening.go).
 package access
 
 import (

@@ -1,4 +1,4 @@
-package access
+package finding
 
 import (
 	"maps"
@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/controlplane/model/balancing"
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
@@ -46,14 +47,14 @@ func stoppedBackends(r *review) (found []problem) {
 
 // backendCall is the request that the integration of an attempt sends from the internet.
 type backendCall struct {
-	of      *Attempt
+	of      *access.Attempt
 	url     *url.URL
 	request *adminv1.ExplainConnectionRequest
 }
 
 func (c backendCall) stoppedBy(obstacle string) problem {
 	cause := c.of.Request.Method.String() + " calls " + c.url.Hostname() + " without a VPC link, but " + obstacle + "."
-	return problem{subject: c.of.Stage.String(), cause: cause, command: Command(c.request)}
+	return problem{subject: c.of.Stage.String(), cause: cause, command: access.Command(c.request)}
 }
 
 // callsWithoutLink returns each call once. It leaves out private addresses, about which the trace has a doubt.
@@ -73,12 +74,12 @@ func (r *review) callsWithoutLink() (calls []backendCall) {
 }
 
 // urlsWithoutLink returns the URLs that the attempt's integration calls over the internet, for the stage and for its canary.
-func urlsWithoutLink(a *Attempt) (urls []*url.URL) {
+func urlsWithoutLink(a *access.Attempt) (urls []*url.URL) {
 	stage := a.Stage.Record.GetStage()
 	ofCanary := map[string]string{}
 	maps.Copy(ofCanary, stage.GetVariables().GetEntries())
 	maps.Copy(ofCanary, stage.GetCanarySettings().GetStageVariableOverrides().GetEntries())
-	add := func(d *Deployment, variables map[string]string) {
+	add := func(d *access.Deployment, variables map[string]string) {
 		m, _ := d.MethodOf(a.Request)
 		uri := m.GetMethodIntegration().GetUri()
 		for name, value := range variables {
@@ -99,7 +100,7 @@ func urlsWithoutLink(a *Attempt) (urls []*url.URL) {
 
 // callsPrivateAddress reports whether an integration without a VPC link has an address that AWS cannot reach, and that is
 // not the user's own machine either.
-func callsPrivateAddress(a *Attempt) bool {
+func callsPrivateAddress(a *access.Attempt) bool {
 	return slices.ContainsFunc(urlsWithoutLink(a), hasPrivateAddress)
 }
 
@@ -112,10 +113,10 @@ func hasPrivateAddress(u *url.URL) bool {
 }
 
 // backendRequest returns the request that the attempt's integration sends from the internet to a URL.
-func backendRequest(a *Attempt, u *url.URL) *adminv1.ExplainConnectionRequest {
+func backendRequest(a *access.Attempt, u *url.URL) *adminv1.ExplainConnectionRequest {
 	m, _ := a.Stage.Deployments[0].MethodOf(a.Request)
-	target := u.Scheme + "://" + u.Host + Method{Path: u.Path}.ExamplePath()
-	request := &adminv1.ExplainConnectionRequest{Client: Internet, Target: target}
+	target := u.Scheme + "://" + u.Host + access.Method{Path: u.Path}.ExamplePath()
+	request := &adminv1.ExplainConnectionRequest{Client: access.Internet, Target: target}
 	request.Method = m.GetMethodIntegration().GetHttpMethod()
 	if request.GetMethod() == "" || request.GetMethod() == "ANY" {
 		request.Method = a.Request.Verb
@@ -149,7 +150,7 @@ func (c *check) describeStopFromInternet(u *url.URL, request *adminv1.ExplainCon
 		return "a request from the internet could not be followed"
 	}
 	for _, p := range response.GetPaths() {
-		i := slices.IndexFunc(p.GetHops(), Blocks)
+		i := slices.IndexFunc(p.GetHops(), access.Blocks)
 		if i < 0 {
 			continue
 		}
@@ -159,7 +160,7 @@ func (c *check) describeStopFromInternet(u *url.URL, request *adminv1.ExplainCon
 		case hop.GetKind() == hopkind.Name && !inPublicZone && inPrivateZone:
 			return "that name is only in a private hosted zone"
 		case leavesProject(p, hop) && c.APINamed(host) == nil:
-		case hop.GetKind() == hopkind.Validator || ConcernsBackend(hop) || strings.Contains(hop.GetDetail(), reach.NoProgram):
+		case hop.GetKind() == hopkind.Validator || access.ConcernsBackend(hop) || strings.Contains(hop.GetDetail(), reach.NoProgram):
 		default:
 			return "a plain request from the internet stops at " + hop.GetKind() + ": " + strings.TrimSuffix(hop.GetDetail(), ".")
 		}

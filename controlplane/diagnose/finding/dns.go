@@ -1,9 +1,10 @@
-package access
+package finding
 
 import (
 	"maps"
 	"slices"
 
+	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
 )
 
@@ -11,7 +12,7 @@ const addRecord = "Add a DNS record for the name in a zone that the callers see,
 	"unless the record is managed outside of this project."
 
 // missingRecord finds a custom domain name that no caller resolves, if the cause lies within the project.
-func missingRecord(r *review, name Name) []problem {
+func missingRecord(r *review, name access.Name) []problem {
 	example := r.unresolvedAttempt(name)
 	summary := "No caller can resolve " + name.Host
 	switch {
@@ -25,7 +26,7 @@ func missingRecord(r *review, name Name) []problem {
 }
 
 // outsideName finds a custom domain name that no caller resolves, if name servers outside the project could have it.
-func outsideName(r *review, name Name) []problem {
+func outsideName(r *review, name access.Name) []problem {
 	example := r.unresolvedAttempt(name)
 	if example == nil || isFailedLookup(example.Path.Reason) || r.isInHostedZone(name.Host) {
 		return nil
@@ -34,7 +35,7 @@ func outsideName(r *review, name Name) []problem {
 }
 
 // unresolvedAttempt returns an example if no caller resolves a name. It prefers an attempt whose lookup has failed.
-func (r *review) unresolvedAttempt(name Name) *Attempt {
+func (r *review) unresolvedAttempt(name access.Name) *access.Attempt {
 	example := r.stopOfName(name)
 	if example == nil || example.StoppedAt() != hopkind.Name {
 		return nil
@@ -55,7 +56,7 @@ func (c *check) isInHostedZone(host string) bool {
 // callerWithoutName finds a deployed caller that reaches the stage only by the name of an endpoint or a load balancer.
 func callerWithoutName(r *review) []problem {
 	for _, c := range r.result.Clients {
-		if example := unresolvedDefaultName([]ClientAtStage{c}); example != nil && r.isOwnCaller(c) {
+		if example := unresolvedDefaultName([]access.ClientAtStage{c}); example != nil && r.isOwnCaller(c) {
 			const summary = "None of the API's own names works for a caller, so it must name the API in a header."
 			return []problem{r.stopOf(example, summary)}
 		}
@@ -75,14 +76,14 @@ func stageWithoutName(r *review) []problem {
 
 // unresolvedDefaultName returns an attempt whose default name does not resolve. It returns nil if one of the API's own names
 // works for any of the clients.
-func unresolvedDefaultName(clients []ClientAtStage) *Attempt {
-	var unresolved []*Attempt
+func unresolvedDefaultName(clients []access.ClientAtStage) *access.Attempt {
+	var unresolved []*access.Attempt
 	for _, c := range clients {
 		for _, a := range c.ByName {
 			if a.WorksByOwnName() || a.Standby != nil {
 				return nil
 			}
-			if a.Name.Description == DefaultName && a.StoppedAt() == hopkind.Name {
+			if a.Name.Description == access.DefaultName && a.StoppedAt() == hopkind.Name {
 				unresolved = append(unresolved, a)
 			}
 		}

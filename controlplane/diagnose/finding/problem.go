@@ -1,10 +1,11 @@
-package access
+package finding
 
 import (
 	"cmp"
 	"fmt"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -46,12 +47,12 @@ func expandFix(fix, hopFix string) string {
 }
 
 // shownBy returns a problem of the stage that an attempt shows. The attempt may be nil.
-func (r *review) shownBy(a *Attempt, cause string) problem {
+func (r *review) shownBy(a *access.Attempt, cause string) problem {
 	return problem{subject: r.result.String(), cause: cause, command: r.CommandOf(a)}
 }
 
 // stopOf returns the problem that an attempt is stopped. summary is a sentence, which the attempt's hop follows.
-func (c *check) stopOf(a *Attempt, summary string) problem {
+func (c *check) stopOf(a *access.Attempt, summary string) problem {
 	cause := fmt.Sprintf("%s %s from %s stops at %s", summary, a.Request.Key(), describeClient(a.Client), a.DescribeStop())
 	if a.Path.Reason == nil {
 		cause = summary + " " + a.Path.Problem
@@ -64,8 +65,8 @@ func (c *check) stopOf(a *Attempt, summary string) problem {
 	}
 }
 
-func describeClient(c *Client) string {
-	if c.Caller.Kind == KindInternet {
+func describeClient(c *access.Client) string {
+	if c.Caller.Kind == access.KindInternet {
 		return "the internet"
 	}
 	return c.Caller.String()

@@ -1,36 +1,37 @@
-package access
+package finding
 
 import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/controlplane/diagnose/internal/distinct"
 	"github.com/posternhq/postern/internal/display/progress"
 )
 
 // closedMethods finds the methods that nobody calls with success, in a stage whose other methods work.
 func closedMethods(r *review) []problem {
-	if !r.anyVerdict(Verdict.GetsThrough) || r.hasLinkedCaller() {
+	if !r.anyVerdict(access.Verdict.GetsThrough) || r.hasLinkedCaller() {
 		return nil
 	}
 	// mayBeOpen holds the methods to which some request may get through, and isOpen those to which an ordinary one does.
-	mayBeOpen := map[Method]bool{}
-	isOpen := map[Method]bool{}
+	mayBeOpen := map[access.Method]bool{}
+	isOpen := map[access.Method]bool{}
 	for _, request := range r.result.Requests {
 		m := request.Method
 		for _, c := range r.result.Clients {
-			mayBeOpen[m] = mayBeOpen[m] || c.VerdictOf(request) != Blocked
+			mayBeOpen[m] = mayBeOpen[m] || c.VerdictOf(request) != access.Blocked
 			isOpen[m] = isOpen[m] || !c.StopsOrdinaryRequests(request)
 		}
 	}
 	return slices.Concat(
-		r.stopOfMethods("Nobody can call ", func(m Method) bool { return !mayBeOpen[m] }),
-		r.stopOfMethods("No ordinary request gets through to ", func(m Method) bool { return mayBeOpen[m] && !isOpen[m] }))
+		r.stopOfMethods("Nobody can call ", func(m access.Method) bool { return !mayBeOpen[m] }),
+		r.stopOfMethods("No ordinary request gets through to ", func(m access.Method) bool { return mayBeOpen[m] && !isOpen[m] }))
 }
 
-func (r *review) stopOfMethods(summary string, isClosed func(Method) bool) []problem {
+func (r *review) stopOfMethods(summary string, isClosed func(access.Method) bool) []problem {
 	var closed []string
-	var attempts []*Attempt
+	var attempts []*access.Attempt
 	for _, a := range r.result.Attempts() {
 		if isClosed(a.Request.Method) {
 			closed = distinct.Append(closed, a.Request.Method.String())
