@@ -32,6 +32,7 @@ import (
 	"github.com/posternhq/postern/controlplane/api/forward"
 	"github.com/posternhq/postern/controlplane/api/rpc"
 	"github.com/posternhq/postern/controlplane/cluster"
+	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dataplane"
 	"github.com/posternhq/postern/dataplane/edge"
 	"github.com/posternhq/postern/deploy/function/deployed"
@@ -184,6 +185,11 @@ func (c *Cluster) Addresses() Addresses {
 // Ready returns a channel that is closed when every role is ready, the settings are committed, and all
 // edges and DNS servers have registered.
 func (c *Cluster) Ready() <-chan struct{} { return c.ready }
+
+// ReadView returns the current state of a running cluster.
+func (c *Cluster) ReadView(ctx context.Context) (*state.View, error) {
+	return c.nodes[0].Node().ReadView(ctx)
+}
 
 func (c *Cluster) labeledRegisterer(label, id string) prometheus.Registerer {
 	return prometheus.WrapRegistererWith(prometheus.Labels{label: id}, c.registry)
@@ -542,7 +548,7 @@ func (c *Cluster) start(ctx context.Context, functions string) error {
 // start, because every wait for propagation would block on them. After a restore from a backup, it also
 // deregisters the old cluster's servers, so that the new servers can take their names.
 func (c *Cluster) dropStalePlaces(ctx context.Context, client adminv1.AdminClient) error {
-	known, err := c.nodes[0].Node().ReadView(ctx)
+	known, err := c.ReadView(ctx)
 	if err != nil {
 		return fmt.Errorf("list places: %w", err)
 	}

@@ -29,6 +29,7 @@ type API struct {
 	examine func() ([]*StageResult, error)
 }
 
+// Stage is a stage of an API, with the requests and the names that a survey tries.
 type Stage struct {
 	API    *API
 	Name   string
@@ -47,6 +48,7 @@ type Stage struct {
 
 func (s *Stage) String() string { return s.API.Label + "/" + s.Name }
 
+// Deployment is a deployment that gets requests of a stage.
 type Deployment struct {
 	*statev1.Deployment
 	ID      string
@@ -55,6 +57,7 @@ type Deployment struct {
 	policy *policy.Document
 }
 
+// DeployedMethod is a method with its settings in one deployment.
 type DeployedMethod struct {
 	Method
 	*methodSettings

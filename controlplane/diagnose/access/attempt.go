@@ -9,6 +9,7 @@ import (
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	hopv1 "github.com/posternhq/postern/proto/postern/hop/v1"
 )
 
 // Attempt is the dry run of one request.
@@ -18,13 +19,13 @@ type Attempt struct {
 	Stage   *Stage
 	Name    Name
 	Request Request
-	// NameWorks is set for an attempt in clientResult.byName that gets as far as the best name does.
+	// NameWorks is set for an attempt in ClientResult.ByName that gets as far as the best name does.
 	NameWorks bool
-	// Standby is set for an attempt in clientResult.byName whose name can fail over. It follows every address of the name.
+	// Standby is set for an attempt in ClientResult.ByName whose name can fail over. It follows every address of the name.
 	Standby *Attempt
 }
 
-// WorksByOwnName reports whether an attempt in clientResult.byName works without a header that names the API.
+// WorksByOwnName reports whether an attempt in ClientResult.ByName works without a header that names the API.
 func (a *Attempt) WorksByOwnName() bool {
 	return a.NameWorks && a.Name.Description != endpointName && a.Name.Description != balancerName
 }
@@ -44,6 +45,7 @@ func (a *Attempt) isRefusedCaller() bool {
 	return a.Path.Enters && (a.Path.Verdict == NeedsCredentials || a.Path.Verdict == Blocked && a.StoppedAt() == hopkind.Policies)
 }
 
+// IsRefusedByPolicies reports whether the request arrives at the API, and the policies refuse it.
 func (a *Attempt) IsRefusedByPolicies() bool {
 	return a.isRefusedCaller() && a.StoppedAt() == hopkind.Policies
 }
@@ -151,18 +153,20 @@ func isBackendsChoice(h *adminv1.Hop, p *adminv1.ConnectionPath, r Request) bool
 	switch h.GetKind() {
 	case hopkind.Response:
 		// A mock can return an error status on purpose.
-		return p.GetRefusal() == nil && !strings.Contains(h.GetDetail(), "turns the backend's status")
+		reason := h.GetReason()
+		return p.GetRefusal() == nil &&
+			(reason == hopv1.Reason_REASON_ERROR_STATUS || reason == hopv1.Reason_REASON_RESPONSE_FAILS)
 	case hopkind.Method, reach.KindRule:
 		return strings.Contains(r.Method.Path, "{") || r.Method.Verb == "ANY"
 	case hopkind.Validator:
 		return true
 	case hopkind.Permission:
-		if r.fillsBackendPath && strings.HasPrefix(h.GetDetail(), reach.NoObject) {
+		if r.fillsBackendPath && h.GetReason() == hopv1.Reason_REASON_NO_OBJECT {
 			return true
 		}
 	}
 	// An instance has no virtual machine, so its program runs only if the user starts it.
-	return asksForCredentials(h, p) || strings.Contains(h.GetDetail(), reach.NoProgram)
+	return asksForCredentials(h, p) || h.GetReason() == hopv1.Reason_REASON_NO_PROGRAM
 }
 
 // Along returns a copy of the attempt that one of its paths explains.
@@ -176,5 +180,5 @@ func (a *Attempt) Along(p *Path) *Attempt {
 
 // LacksProgram reports whether the path ends at an instance at which no program runs.
 func (p *Path) LacksProgram() bool {
-	return slices.ContainsFunc(p.GetHops(), func(h *adminv1.Hop) bool { return strings.Contains(h.GetDetail(), reach.NoProgram) })
+	return slices.ContainsFunc(p.GetHops(), func(h *adminv1.Hop) bool { return h.GetReason() == hopv1.Reason_REASON_NO_PROGRAM })
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/model/label"
 	"github.com/posternhq/postern/controlplane/model/reach"
+	"github.com/posternhq/postern/controlplane/service/iam"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -15,6 +16,7 @@ import (
 // Internet identifies the internet, both as a network and as the client of a trace.
 const Internet = "internet"
 
+// CallerKind is the first word of a caller's description.
 type CallerKind string
 
 const (
@@ -91,7 +93,7 @@ func (s *Survey) readCallers() []*Caller {
 	}
 	for _, r := range s.labels.resources[label.Instance] {
 		instance := r.Record.GetInstance().GetInstance()
-		one := &Client{Sender: Sender{Name: r.ID}, role: s.readRole(s.InstanceRole(s.View, r.Record))}
+		one := &Client{Sender: Sender{Name: r.ID}, role: s.readRole(iam.InstanceRoleARN(s.View, r.Record))}
 		one.Ranges = []string{hostRange(instance.GetPrivateIpAddress())}
 		if instance.GetState().GetName() == "running" {
 			add(KindInstance, s.labels.of(r.ID), instance.GetVpcId(), one)

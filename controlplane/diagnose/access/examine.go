@@ -9,13 +9,11 @@ import (
 	"github.com/posternhq/postern/controlplane/diagnose/internal/distinct"
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
+	hopv1 "github.com/posternhq/postern/proto/postern/hop/v1"
 )
 
 // maxTraces limits the dry runs of one client at one stage.
 const maxTraces = 3000
-
-// ResolvesToEndpoint occurs in the detail of a name's hop if the address belongs to an endpoint.
-const ResolvesToEndpoint = " of vpce-"
 
 func (s *Survey) examineStages(a *API) ([]*StageResult, error) {
 	var results []*StageResult
@@ -434,7 +432,7 @@ func (e *examination) mayLeadToAPI(p *Path) bool {
 	if p.Enters || p.Verdict != Blocked {
 		return true
 	}
-	toEndpoint := strings.Contains(p.GetHops()[0].GetDetail(), ResolvesToEndpoint)
+	toEndpoint := p.GetHops()[0].GetReason() == hopv1.Reason_REASON_RESOLVES_TO_ENDPOINT
 	if toEndpoint && !e.stage.API.IsPrivate || p.arrives {
 		return false
 	}

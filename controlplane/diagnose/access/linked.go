@@ -45,6 +45,7 @@ func (s *Survey) findLinkedCalls() ([]LinkedCall, error) {
 	return calls, nil
 }
 
+// UsesLink reports whether the integration calls its backend through a VPC link.
 func (m DeployedMethod) UsesLink() bool {
 	return m.GetMethodIntegration().GetConnectionType() == "VPC_LINK"
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/posternhq/postern/controlplane/model/balancing"
 	"github.com/posternhq/postern/controlplane/model/label"
 	"github.com/posternhq/postern/controlplane/model/reach"
+	"github.com/posternhq/postern/controlplane/service/dnschange"
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -63,7 +64,7 @@ func newNetwork(s *Survey) *network {
 	for _, r := range s.labels.resources[label.Endpoint] {
 		stored := r.Record.GetVpcEndpoint()
 		e := &Endpoint{VpcEndpoint: stored.GetEndpoint(), Key: r.Record.GetKey(), policy: stored.GetPolicy()}
-		e.host = s.EndpointHost(stored, "", e.Key.GetRegion())
+		e.host = dnschange.EndpointHost(stored, "", e.Key.GetRegion())
 		for _, id := range e.GetNetworkInterfaceIds() {
 			e.interfaces = append(e.interfaces, interfaces[id])
 		}
@@ -150,6 +151,7 @@ func (n *network) endpointsAt(address string) (found []*Endpoint) {
 	return found
 }
 
+// HasGroup reports whether the endpoint has a security group.
 func (e *Endpoint) HasGroup(id string) bool {
 	return slices.ContainsFunc(e.GetGroups(), func(g *ec2v1.GroupIdentifier) bool { return g.GetGroupId() == id })
 }

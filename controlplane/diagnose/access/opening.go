@@ -124,9 +124,8 @@ func (s *policySearch) searchResources(d *policy.Document, resources []string, a
 	if anonymous {
 		s.addExample(result.NewlyAllowed)
 	}
-	undecided := strings.Join(result.Undecided, " ")
-	allows = result.NewlyAllowed != nil || strings.Contains(undecided, "newly_allowed")
-	isSilent = result.NewlySilent != nil || strings.Contains(undecided, "newly_silent")
+	allows = result.NewlyAllowed != nil || slices.Contains(result.Undecided, "newly_allowed")
+	isSilent = result.NewlySilent != nil || slices.Contains(result.Undecided, "newly_silent")
 	return allows, isSilent
 }
 

@@ -13,9 +13,9 @@ type StageResult struct {
 	survey   *Survey
 	openings *openings
 	Clients  []ClientAtStage
-	// backends holds, by Request.key, the attempts that show the backends of methods that need credentials.
+	// backends holds, by Request.Key, the attempts that show the backends of methods that need credentials.
 	backends map[string][]*Attempt
-	// variants holds, by Request.key, the attempts that select a method's other request templates and listener rules.
+	// variants holds, by Request.Key, the attempts that select a method's other request templates and listener rules.
 	variants map[string][]*Attempt
 	// applicableRules holds the listener rules that some of the stage's requests may meet.
 	applicableRules map[listenerRule]bool
@@ -29,7 +29,7 @@ type ClientAtStage struct {
 
 // ClientResult holds the results of one client, or of several that are alike.
 type ClientResult struct {
-	// tallies holds the evidence for each of the stage's requests, by Request.key.
+	// tallies holds the evidence for each of the stage's requests, by Request.Key.
 	tallies map[string]*tally
 	// Attempts holds the best attempt of each request that was tried.
 	Attempts []*Attempt

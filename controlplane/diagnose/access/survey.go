@@ -22,10 +22,6 @@ type Config struct {
 	Explain Explainer
 	// SilentEdges names the edges that may serve another version than that of View.
 	SilentEdges []string
-	// EndpointHost returns the host name of an endpoint in a zone, or its regional name if the zone is empty.
-	EndpointHost func(e *statev1.VpcEndpoint, zone, region string) string
-	// InstanceRole returns the ARN of the role whose credentials an instance has, or "".
-	InstanceRole func(v *state.View, instance *statev1.Record) string
 }
 
 // Survey holds what the checks of all APIs share.
@@ -45,6 +41,7 @@ type Survey struct {
 	records       func() *records
 }
 
+// IsVisible reports whether a record belongs to an account that the survey covers.
 func (s *Survey) IsVisible(r *statev1.Record) bool {
 	return s.Account == "" || r.GetKey().GetAccount() == s.Account
 }

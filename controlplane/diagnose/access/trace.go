@@ -37,10 +37,12 @@ func Untraced(verdict Verdict, problem string) *Trace {
 	return &Trace{Verdict: verdict, Path: &Path{Verdict: verdict, Problem: problem}}
 }
 
+// Arrives reports whether the request gets as far as the API on any path.
 func (t *Trace) Arrives() bool {
 	return slices.ContainsFunc(t.Paths, func(p *Path) bool { return p.arrives })
 }
 
+// Enters is like Arrives, but also requires that the API is served there.
 func (t *Trace) Enters() bool {
 	return slices.ContainsFunc(t.Paths, func(p *Path) bool { return p.Enters })
 }
@@ -132,8 +134,10 @@ func judgePath(api string, path *adminv1.ConnectionPath) *Path {
 
 func isDoubtful(h *adminv1.Hop) bool { return h.GetIgnored() || h.GetUnchecked() || h.GetPartial() }
 
+// Blocks reports whether a hop certainly stops every request.
 func Blocks(h *adminv1.Hop) bool { return !h.GetPasses() && !isDoubtful(h) }
 
+// ConcernsBackend reports whether a hop belongs to an API's call of its backend.
 func ConcernsBackend(h *adminv1.Hop) bool {
 	kinds := []string{hopkind.Integration, hopkind.Permission, hopkind.Server, hopkind.Response, reach.KindLink}
 	return slices.Contains(kinds, h.GetKind())

@@ -1,7 +1,6 @@
 package access
 
 import (
-	"fmt"
 	"net/url"
 	"slices"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	elbv2v1 "github.com/posternhq/postern/proto/postern/elbv2/v1"
+	hopv1 "github.com/posternhq/postern/proto/postern/hop/v1"
 )
 
 // A made-up request can miss the listener rule that it is meant for: an earlier rule takes it, or the rule tests a source
@@ -19,7 +19,7 @@ import (
 
 func (rule listenerRule) belongsTo(listener *adminv1.Hop) bool {
 	return listener.GetKind() == reach.KindListener && listener.GetSubject() == rule.balancer &&
-		strings.HasSuffix(listener.GetDetail(), fmt.Sprintf(" on port %d", rule.port))
+		listener.GetPort() == rule.port
 }
 
 func (a *Attempt) passesListenerOf(rule listenerRule) bool {
@@ -42,7 +42,7 @@ func (a *Attempt) hopOf(rule listenerRule) *adminv1.Hop {
 	return nil
 }
 
-func rewrites(h *adminv1.Hop) bool { return strings.HasPrefix(h.GetDetail(), reach.Rewrites) }
+func rewrites(h *adminv1.Hop) bool { return h.GetReason() == hopv1.Reason_REASON_REWRITTEN }
 
 // mayTake reports whether a request under a name meets the rule's conditions on the host, the path and the method. Real
 // requests can have any headers, query and source address.
@@ -134,7 +134,7 @@ func (r *StageResult) UntriedRules() (untried []UntriedRule) {
 // StopsBesideForwardingRule reports whether a listener's default action has refused an attempt, although one of the
 // listener's rules may forward similar requests.
 func (s *Survey) StopsBesideForwardingRule(a *Attempt) bool {
-	if a == nil || a.StoppedAt() != reach.KindRule || !strings.HasSuffix(a.Path.Reason.GetDetail(), reach.NoTarget) {
+	if a == nil || a.StoppedAt() != reach.KindRule || a.Path.Reason.GetReason() != hopv1.Reason_REASON_RULE_RESPONDS {
 		return false
 	}
 	return slices.ContainsFunc(s.listenerRules(), func(rule listenerRule) bool {

@@ -4,13 +4,12 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/controlplane/diagnose/internal/distinct"
-	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/internal/display/progress"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
+	hopv1 "github.com/posternhq/postern/proto/postern/hop/v1"
 )
 
 func unreachableBackends(r *review) (found []problem) {
@@ -36,7 +35,7 @@ func missingServices(r *review) (found []problem) {
 }
 
 func lacksService(a *access.Attempt) bool {
-	return strings.Contains(a.Path.Reason.GetDetail(), reach.NoService)
+	return a.Path.Reason.GetReason() == hopv1.Reason_REASON_NO_SERVICE
 }
 
 // backendFailure is one cause for which backends fail, with the methods that it affects.

@@ -13,6 +13,7 @@ import (
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	hopv1 "github.com/posternhq/postern/proto/postern/hop/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -160,7 +161,7 @@ func (c *check) describeStopFromInternet(u *url.URL, request *adminv1.ExplainCon
 		case hop.GetKind() == hopkind.Name && !inPublicZone && inPrivateZone:
 			return "that name is only in a private hosted zone"
 		case leavesProject(p, hop) && c.APINamed(host) == nil:
-		case hop.GetKind() == hopkind.Validator || access.ConcernsBackend(hop) || strings.Contains(hop.GetDetail(), reach.NoProgram):
+		case hop.GetKind() == hopkind.Validator || access.ConcernsBackend(hop) || hop.GetReason() == hopv1.Reason_REASON_NO_PROGRAM:
 		default:
 			return "a plain request from the internet stops at " + hop.GetKind() + ": " + strings.TrimSuffix(hop.GetDetail(), ".")
 		}
@@ -171,7 +172,10 @@ func (c *check) describeStopFromInternet(u *url.URL, request *adminv1.ExplainCon
 // leavesProject reports whether a path stops only because it leads to a name or a public address that Postern does not simulate.
 func leavesProject(p *adminv1.ConnectionPath, stop *adminv1.Hop) bool {
 	if stop.GetKind() == hopkind.Name {
-		return !strings.Contains(stop.GetDetail(), "NXDOMAIN")
+		mayExistOutside := []hopv1.Reason{
+			hopv1.Reason_REASON_NAME_NOT_SERVED, hopv1.Reason_REASON_NO_ADDRESS, hopv1.Reason_REASON_LOOKUP_FAILS,
+		}
+		return slices.Contains(mayExistOutside, stop.GetReason())
 	}
 	address, err := netip.ParseAddr(p.GetAddress())
 	return stop.GetKind() == reach.KindRoute && err == nil && !address.IsPrivate() && !address.IsLoopback()

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/controlplane/model/reach"
+	hopv1 "github.com/posternhq/postern/proto/postern/hop/v1"
 )
 
 // missingTargets finds a listener rule behind the API that responds with a server error, or a verb of a method whose
@@ -20,7 +20,7 @@ func missingTargets(r *review) []problem {
 	for _, a := range r.mainAttempts() {
 		switch rule := a.RuleBehindAPI(); {
 		case rule == nil || a.Request.Method == access.Method{}:
-		case !strings.HasPrefix(rule.GetDetail(), reach.Forwarded):
+		case rule.GetReason() != hopv1.Reason_REASON_FORWARDED && rule.GetReason() != hopv1.Reason_REASON_REWRITTEN:
 			if rule.GetPasses() {
 				unserved = append(unserved, a)
 			}
@@ -34,7 +34,7 @@ func missingTargets(r *review) []problem {
 		rule := a.RuleBehindAPI()
 		var requests, fix string
 		// A rewrite can fail merely because the path is made up.
-		isRewrite := strings.HasPrefix(rule.GetDetail(), reach.RewriteFails)
+		isRewrite := rule.GetReason() == hopv1.Reason_REASON_REWRITE_FAILS
 		switch header := requiredHeaders[a.Request.Key()]; {
 		case !forwarded[a.Request.Key()] && header != "":
 			requests = "a request to " + a.Request.Key() + " without the header " + header
@@ -72,7 +72,7 @@ func divertedRequests(r *review) []problem {
 // endsByDesign reports whether a listener rule answers the attempt itself, or forwards it to another working backend.
 // A server error does not count, and neither does the default action, which also takes the requests of a forgotten method.
 func endsByDesign(a *access.Attempt) bool {
-	detail := a.Path.Reason.GetDetail()
+	reason := a.Path.Reason.GetReason()
 	isDefaultAction := a.Path.Reason.GetSubject() == access.DefaultRule
 	isServerError := a.Path.GetStatus() >= http.StatusInternalServerError
 	switch {
@@ -80,7 +80,7 @@ func endsByDesign(a *access.Attempt) bool {
 		return false
 	case a.StoppedAt() == reach.KindRule && (isDefaultAction || isServerError):
 		return false
-	case a.ReachesOtherAPI() || strings.HasSuffix(detail, reach.NoTarget) || strings.Contains(detail, reach.NoProgram):
+	case a.ReachesOtherAPI() || reason == hopv1.Reason_REASON_RULE_RESPONDS || reason == hopv1.Reason_REASON_NO_PROGRAM:
 		return true
 	}
 	return !a.Path.Enters && !slices.ContainsFunc(a.Path.GetHops(), access.Blocks)

@@ -54,7 +54,9 @@ func startCluster(t *testing.T, edges int) *cluster {
 func (c *cluster) check(t *testing.T, e edit) *projectcheck.Report {
 	t.Helper()
 	c.deploy(t, e)
-	return collect(t, c.admin)
+	report := collect(t, c.admin)
+	t.Run("with nonsense for sentences", func(t *testing.T) { c.wantSameWithNonsense(t, report) })
+	return report
 }
 
 // deploy replaces the cluster's project, and waits until the edges and DNS show the new one.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/controlplane/diagnose/internal/distinct"
@@ -125,7 +124,7 @@ func dividedSubnets(r *review) (found []problem) {
 			return r.shownBy(a, fmt.Sprintf(cause, c.Caller, rule))
 		}
 		for _, rule := range r.DividingRules(c.Client) {
-			isCited := func(h *adminv1.Hop) bool { return strings.Contains(h.GetDetail(), rule.Addresses.String()) }
+			isCited := func(h *adminv1.Hop) bool { return h.GetCidr() == rule.Addresses.String() }
 			if rule.Denies || slices.ContainsFunc(a.Path.GetHops(), isCited) {
 				found = append(found, dividedBy(rule.Description))
 			}

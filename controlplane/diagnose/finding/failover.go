@@ -1,10 +1,8 @@
 package finding
 
 import (
-	"strings"
-
 	"github.com/posternhq/postern/controlplane/diagnose/access"
-	"github.com/posternhq/postern/controlplane/model/reach"
+	hopv1 "github.com/posternhq/postern/proto/postern/hop/v1"
 )
 
 // stoppedStandby finds a name that works for a client now, but has an address at which its requests would stop.
@@ -31,7 +29,7 @@ func stoppedStandby(r *review) []problem {
 // which is judged by itself, a fixed page, a server, or a host outside of the project.
 func endsAtIntendedStandby(a *access.Attempt) bool {
 	p := a.Path
-	return a.ReachesOtherAPI() || strings.Contains(p.Reason.GetDetail(), reach.NoTarget) || p.LacksProgram() ||
+	return a.ReachesOtherAPI() || p.Reason.GetReason() == hopv1.Reason_REASON_RULE_RESPONDS || p.LacksProgram() ||
 		leavesProject(p.ConnectionPath, p.Reason)
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	hopv1 "github.com/posternhq/postern/proto/postern/hop/v1"
 )
 
 // problem is what a rule has found. The rule's row in the table turns it into a finding.
@@ -75,7 +76,7 @@ func describeClient(c *access.Client) string {
 // fixOfHop says how to let a request pass a hop, which may be nil. It returns "" if there is no advice.
 func fixOfHop(h *adminv1.Hop) string {
 	switch {
-	case strings.HasPrefix(h.GetDetail(), reach.NoObject):
+	case h.GetReason() == hopv1.Reason_REASON_NO_OBJECT:
 		return "Upload the object, or correct the key in the integration's URI."
 	case isFailedLookup(h):
 		return "End the faults of the name servers, or correct the records and Resolver rules of the name. " +
@@ -85,7 +86,7 @@ func fixOfHop(h *adminv1.Hop) string {
 }
 
 func isFailedLookup(h *adminv1.Hop) bool {
-	return h.GetKind() == hopkind.Name && strings.Contains(h.GetDetail(), "(SERVFAIL)")
+	return h.GetKind() == hopkind.Name && h.GetReason() == hopv1.Reason_REASON_LOOKUP_FAILS
 }
 
 // fixes says, for each kind of hop, how to let a request pass.

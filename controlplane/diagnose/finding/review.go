@@ -67,7 +67,7 @@ func (r *review) isOwnCaller(c access.ClientAtStage) bool {
 	return c.Caller.Kind != access.KindVPC && len(c.ByName) > 0 && !r.IsBackend(c.Client)
 }
 
-// isPreflight reports whether the requests with a Request.key only precede others, as those of CORS do. Such requests
+// isPreflight reports whether the requests with a Request.Key only precede others, as those of CORS do. Such requests
 // do not show that anybody can use the stage.
 func (r *review) isPreflight(key string) bool {
 	isOptions := func(key string) bool { return strings.HasPrefix(key, "OPTIONS ") }

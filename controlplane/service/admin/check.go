@@ -9,8 +9,6 @@ import (
 	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/controlplane/diagnose/finding"
 	"github.com/posternhq/postern/controlplane/service"
-	"github.com/posternhq/postern/controlplane/service/dnschange"
-	"github.com/posternhq/postern/controlplane/service/iam"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
@@ -41,9 +39,7 @@ func (a *server) Check(ctx context.Context, req *adminv1.CheckRequest) (*adminv1
 			}
 			return tracer.newTrace(ctx, v, question).explain()
 		},
-		SilentEdges:  slices.Sorted(maps.Keys(edges.response.GetUnaskedEdges())),
-		EndpointHost: dnschange.EndpointHost,
-		InstanceRole: iam.InstanceRoleARN,
+		SilentEdges: slices.Sorted(maps.Keys(edges.response.GetUnaskedEdges())),
 	}
 	return finding.Check(ctx, finding.Project{Config: survey, EditedSince: a.cfg.EditedSince}, req)
 }
