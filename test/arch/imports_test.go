@@ -87,6 +87,8 @@ func covers(pattern, imported string) bool {
 	return imported == pattern
 }
 
+const diagnosisOrder = "imports must run from admin to finding, access, trace and model, in that order"
+
 var bans = []ban{
 	{in: "controlplane/state", banned: []string{"controlplane", "dataplane", "dnsprop", "internal", "google.golang.org/grpc", "github.com/hashicorp/raft"},
 		allowed: []string{"controlplane/state"},
@@ -106,6 +108,11 @@ var bans = []ban{
 		reason: "OpenAPI import and export only convert values, and must not use files, the network or stored state"},
 	{in: "controlplane/service/apigateway/sdk", banned: []string{"controlplane", "dataplane", "net", "net/http", "os", "google.golang.org/grpc"},
 		reason: "SDK generation must depend only on its input, not on files, the network or stored state"},
+	{in: "controlplane/model", banned: []string{"controlplane/diagnose", "internal/clock", "internal/sched", "golang.org/x/sync"},
+		reason: "model holds pure functions of a View; code that asks edges or starts goroutines belongs in diagnose"},
+	{in: "controlplane/diagnose", banned: []string{"controlplane/service/admin"}, reason: diagnosisOrder},
+	{in: "controlplane/diagnose", except: "controlplane/diagnose/finding",
+		banned: []string{"controlplane/diagnose/finding", "controlplane/diagnose/access"}, reason: diagnosisOrder},
 	{in: "controlplane/model/ec2kind", banned: []string{"controlplane/service", "controlplane/api/auth", "controlplane/state", "dataplane", "net", "google.golang.org/grpc"},
 		reason: "the EC2 service and the authorization guard share the table of resource kinds, so it must depend on neither"},
 	{in: "controlplane/service", except: "controlplane/service/admin", banned: []string{"controlplane/service/admin", "controlplane/service/apigateway", "controlplane/service/ec2", "controlplane/emulator/ecr", "controlplane/service/iam", "controlplane/emulator/logs", "controlplane/service/resolver", "controlplane/service/route53", "controlplane/emulator/s3", "controlplane/emulator/ssm"}, allowed: []string{"controlplane/service/apigateway/difference", "controlplane/service/apigateway/openapi", "controlplane/service/apigateway/sdk", "controlplane/service/iam/totp"},
@@ -251,6 +258,11 @@ func TestBans(t *testing.T) {
 		{"controlplane/service/ec2", "controlplane/service/dnschange", false},
 		{"controlplane/service/ec2", "controlplane/cluster", true},
 		{"controlplane/service/admin", "controlplane/service/ec2", false},
+		{"controlplane/model/reach", "controlplane/diagnose/trace", true},
+		{"controlplane/diagnose/trace", "controlplane/diagnose/access", true},
+		{"controlplane/diagnose/access", "controlplane/diagnose/finding", true},
+		{"controlplane/diagnose/finding", "controlplane/service/admin", true},
+		{"controlplane/diagnose/finding", "controlplane/diagnose/access", false},
 		{"dataplane/policy", "net/netip", false},
 		{"dataplane/policy", "net", true},
 		{"dataplane/edge", "net", false},
