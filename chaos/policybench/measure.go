@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/dataplane/policy"
+	"github.com/posternhq/postern/internal/cputime"
 )
 
 // runner measures how fast compiled policies (programs) decide a set of requests (queries).
@@ -125,7 +126,7 @@ func (b *runner) run(
 	var before, after runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&before)
-	start, used := time.Now(), cpuTime()
+	start, used := time.Now(), cputime.Used()
 	for i := range workers {
 		wg.Go(func() { b.work(ctx, &workers[i], &stop) })
 	}
@@ -134,7 +135,7 @@ func (b *runner) run(
 	wg.Wait()
 	err = cmp.Or(err, ctx.Err())
 	elapsed := time.Since(start)
-	used = cpuTime() - used
+	used = cputime.Used() - used
 	runtime.ReadMemStats(&after)
 	if err != nil {
 		return Run{}, histogram{}, err

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/posternhq/postern/internal/cputime"
 )
 
 // TestHistogram checks that percentiles are within two percent of the recorded values.
@@ -89,8 +91,8 @@ func TestElsewhere(t *testing.T) {
 			t.Errorf("%v of %v: %v %%, want %v", c.used, c.wall, got, c.want)
 		}
 	}
-	before := cpuTime()
-	for x := 0; cpuTime() <= before; x++ { // ends only if the time of work is counted
+	before := cputime.Used()
+	for x := 0; cputime.Used() <= before; x++ { // ends only if the time of work is counted
 		_ = math.Sqrt(float64(x))
 	}
 }

@@ -1,12 +1,12 @@
-package policybench
+package cputime
 
 import (
 	"syscall"
 	"time"
 )
 
-// cpuTime returns the CPU time of this process, or 0 if it is unknown.
-func cpuTime() time.Duration {
+// Used returns the CPU time of this process, or 0 if it is unknown.
+func Used() time.Duration {
 	var created, exited, kernel, user syscall.Filetime
 	self, err := syscall.GetCurrentProcess()
 	if err == nil {

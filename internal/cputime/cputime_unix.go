@@ -1,14 +1,14 @@
 //go:build unix
 
-package policybench
+package cputime
 
 import (
 	"syscall"
 	"time"
 )
 
-// cpuTime returns the CPU time of this process, or 0 if it is unknown.
-func cpuTime() time.Duration {
+// Used returns the CPU time of this process, or 0 if it is unknown.
+func Used() time.Duration {
 	var used syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &used); err != nil {
 		return 0
