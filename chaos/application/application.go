@@ -13,11 +13,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os/exec"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/machine"
@@ -49,6 +51,10 @@ type Config struct {
 	Accept []string
 	// Progress receives a clause that says what a measurement is waiting for.
 	Progress func(string)
+
+	// StartProgram and RunnablePerCPU let tests replace this machine's processes and load. Both may be nil.
+	StartProgram   func(context.Context, *exec.Cmd) (wait func() error, err error)
+	RunnablePerCPU func() (threads float64, known bool)
 }
 
 // Application is a deployed application with a running client. The client outlives single experiments, so that it keeps
@@ -89,8 +95,8 @@ type session struct {
 	reached, servesWhenHealthy map[resourceKey]bool
 	// countingSince is when the counts of served were reset.
 	countingSince time.Time
-	// sending is read-locked during each request. Locking it pauses the client, unless the client is persistent.
-	sending sync.RWMutex
+	// sending has maxInFlight units, and each request holds one. Taking them all pauses a client that is not persistent.
+	sending *semaphore.Weighted
 	// inFlightLimit is the number of requests that may be unfinished at once.
 	inFlightLimit atomic.Int32
 	// healthy is the survey from before the first fault.
@@ -107,7 +113,12 @@ type session struct {
 // successor returns the state with which the next client starts. s is nil for the first client. Servers and functions
 // outlive a client, and may not repeat a call for the next one, so their calls are kept.
 func (s *session) successor(stop context.CancelFunc) *session {
-	next := &session{stop: stop, reached: map[resourceKey]bool{}, servesWhenHealthy: map[resourceKey]bool{}}
+	next := &session{
+		stop:              stop,
+		sending:           semaphore.NewWeighted(maxInFlight),
+		reached:           map[resourceKey]bool{},
+		servesWhenHealthy: map[resourceKey]bool{},
+	}
 	if s == nil {
 		return next
 	}
@@ -122,6 +133,9 @@ func (s *session) successor(stop context.CancelFunc) *session {
 
 // Open starts the client, and waits until the application is healthy. The caller must call Close.
 func Open(ctx context.Context, cfg Config) (*Application, error) {
+	if cfg.StartProgram == nil {
+		cfg.StartProgram = startProcess
+	}
 	a := &Application{cfg: cfg, opened: time.Now()}
 	if err := a.prepare(ctx); err != nil {
 		return nil, err
@@ -139,6 +153,7 @@ func (a *Application) start(ctx context.Context) (err error) {
 	calling, stop := context.WithCancel(ctx)
 	a.session = a.session.successor(stop)
 	monitor := &a.machine
+	monitor.RunnablePerCPU = a.cfg.RunnablePerCPU
 	a.running.Go(func() { monitor.Run(calling) })
 	placer := &vpcclient.Placer{
 		Admin:     a.cfg.Admin,

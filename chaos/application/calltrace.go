@@ -192,6 +192,8 @@ type callState struct {
 	stop *adminv1.Hop
 	// met is true if the caller has run into a failure of the call since the fault began.
 	met bool
+	// failed is when the caller last did so.
+	failed time.Time
 }
 
 // statesOfCalls describes the calls that the healthy application makes, or that were made since a fault began.
@@ -201,7 +203,7 @@ func (a *Application) statesOfCalls(serving []*call) (states []callState) {
 			continue
 		}
 		for i, now := range c.current {
-			state := callState{text: a.describeCall(c), before: now, now: now, met: c.failed.After(a.faultBegan)}
+			state := callState{text: a.describeCall(c), before: now, now: now, met: c.failed.After(a.faultBegan), failed: c.failed}
 			isDueToFault := reserves.NamesFault
 			if i < len(c.healthy) {
 				state.before = c.healthy[i]

@@ -39,13 +39,16 @@ func (m *measurement) cause() string {
 		return fmt.Sprintf("health checks and DNS needed %v to lead the client to a working path", m.sinceFault(m.resolvedSince).Round(time.Second))
 	case s.movedAwayFrom(m.healthy) && (m.clientCache == dnsclient.Forever || m.activity.keepsOldAnswer()):
 		return "DNS gives working addresses, but the client does not resolve the name again"
-	case s.movedAwayFrom(m.healthy):
-		return fmt.Sprintf("DNS gives working addresses, but requests still fail (%v)", m.requests.lastFailure.err)
 	}
 	for _, c := range s.calls {
-		if c.now.movedAwayFrom(c.before) {
+		// If the client's own name has failed over too, only a call that still fails is to blame.
+		stillFails := c.failed.After(m.requests.lastFailure.sent.Add(-reportDelay))
+		if c.now.movedAwayFrom(c.before) && (stillFails || !s.movedAwayFrom(m.healthy)) {
 			return fmt.Sprintf("%s, for which DNS now gives working addresses, but requests still fail (%v)", c.text, m.requests.lastFailure.err)
 		}
+	}
+	if s.movedAwayFrom(m.healthy) {
+		return fmt.Sprintf("DNS gives working addresses, but requests still fail (%v)", m.requests.lastFailure.err)
 	}
 	return fmt.Sprintf("every path that was traced works, but requests fail (%v)", m.requests.lastFailure.err)
 }

@@ -54,8 +54,10 @@ func (a *Application) startClient(ctx context.Context) error {
 		if inFlight.Add(1) > a.inFlightLimit.Load() {
 			return
 		}
-		a.sending.RLock()
-		defer a.sending.RUnlock()
+		if a.sending.Acquire(ctx, 1) != nil {
+			return
+		}
+		defer a.sending.Release(1)
 		finish := a.requests.begin()
 		ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 		defer cancel()

@@ -40,15 +40,21 @@ func (a *Application) startCommand(ctx context.Context, c experiment.Client, std
 	cmd.Env = a.cfg.Environment
 	cmd.Stdout = stdout
 	cmd.Stderr = &stderr
-	if err := runner.StartChild(cmd); err != nil {
+	awaitExit, err := a.cfg.StartProgram(ctx, cmd)
+	if err != nil {
 		return nil, err
 	}
 	return func() error {
-		if err := cmd.Wait(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
+		if err := awaitExit(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
 			return errors.New(strings.TrimSuffix(fmt.Sprintf("%s ended with %v: %s", c.Command[0], err, stderr.lastLine()), ": "))
 		}
 		return nil
 	}, nil
+}
+
+// startProcess is the default of Config.StartProgram. The command already has the context.
+func startProcess(_ context.Context, cmd *exec.Cmd) (wait func() error, err error) {
+	return cmd.Wait, runner.StartChild(cmd)
 }
 
 // runCommand sends one request by running the user's command.
@@ -72,7 +78,13 @@ func (a *Application) startPersistentCommand(ctx context.Context, c experiment.C
 	if err != nil {
 		return err
 	}
-	a.running.Go(func() { stdout.CloseWithError(errors.Join(errors.New("the command has exited"), wait())) })
+	a.running.Go(func() {
+		exit := errors.New("the command has exited")
+		if err := wait(); err != nil {
+			exit = fmt.Errorf("%w: %w", exit, err)
+		}
+		stdout.CloseWithError(exit)
+	})
 	results := make(chan error)
 	a.running.Go(func() {
 		defer output.Close()

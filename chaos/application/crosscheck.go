@@ -17,8 +17,10 @@ const recordingDelay = 100 * time.Millisecond
 
 // resetCounts makes the counts of the client and of the edges begin at the same request.
 func (a *Application) resetCounts(ctx context.Context) error {
-	a.sending.Lock()
-	defer a.sending.Unlock()
+	if err := a.sending.Acquire(ctx, maxInFlight); err != nil {
+		return err
+	}
+	defer a.sending.Release(maxInFlight)
 	err := a.readServed(ctx)
 	a.served.servedCounts = servedCounts{}
 	a.countingSince = time.Now()
@@ -31,8 +33,10 @@ func (a *Application) findHiddenErrors(ctx context.Context) (string, error) {
 	if !a.healthy.passesEdges() {
 		return "", nil
 	}
-	a.sending.Lock()
-	defer a.sending.Unlock()
+	if err := a.sending.Acquire(ctx, maxInFlight); err != nil {
+		return "", err
+	}
+	defer a.sending.Release(maxInFlight)
 	reported := 0
 	for _, r := range a.requests.since(a.countingSince) {
 		if r.err == nil && r.sent.After(a.countingSince) {

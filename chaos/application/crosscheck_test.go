@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
 
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -22,7 +23,7 @@ func (s servingAdmin) ReadRequests(context.Context, *adminv1.ReadRequestsRequest
 
 func TestOneHiddenErrorIsFound(t *testing.T) {
 	for successes, want := range map[int]bool{19: true, 20: false} {
-		a := &Application{cfg: Config{Admin: servingAdmin{successes: successes}}, session: &session{healthy: scenario{}.surveyAt(-1)}}
+		a := &Application{cfg: Config{Admin: servingAdmin{successes: successes}}, session: &session{sending: semaphore.NewWeighted(maxInFlight), healthy: scenario{}.surveyAt(-1)}}
 		for range 20 {
 			a.requests.begin()(nil)
 		}

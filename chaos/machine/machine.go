@@ -42,14 +42,21 @@ type sample struct {
 
 // Monitor samples the load. Its zero value is ready, and it is safe for concurrent use.
 type Monitor struct {
+	// RunnablePerCPU replaces the function of that name, unless it is nil.
+	RunnablePerCPU func() (threads float64, known bool)
+
 	mu      sync.Mutex
 	samples []sample
 }
 
 // Run takes samples until ctx ends.
 func (m *Monitor) Run(ctx context.Context) {
+	read := m.RunnablePerCPU
+	if read == nil {
+		read = RunnablePerCPU
+	}
 	for sched.Sleep(ctx, sampleInterval) {
-		runnable, _ := RunnablePerCPU()
+		runnable, _ := read()
 		m.mu.Lock()
 		m.samples = append(m.samples, sample{time.Now(), runnable})
 		m.mu.Unlock()

@@ -70,6 +70,9 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 			if stopped = cfg.try(ctx, f, n, &row); stopped != nil {
 				row.Cause = stopped.Error()
 			}
+			if ctx.Err() != nil && row.Verdict == Inconclusive && row.Recovery == nil {
+				row.Cause = "the sweep was interrupted"
+			}
 		}
 		result.Rows = append(result.Rows, row)
 		cfg.End(row)
@@ -151,9 +154,6 @@ func (cfg Config) try(ctx context.Context, f failure, n int, row *Row) error {
 		row.Verdict = NotSurvived
 	}
 	row.Cause = strings.TrimSuffix(run.Outcome.Sentence, ".")
-	if ctx.Err() != nil {
-		row.Cause = "the sweep was interrupted"
-	}
 	if run.Recovery != nil && run.Recovery.Cause != "" {
 		row.Cause = run.Recovery.Cause
 	}
