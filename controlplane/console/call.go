@@ -18,6 +18,7 @@ import (
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/internal/aws/partition"
+	"github.com/posternhq/postern/internal/requestclass"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -69,7 +70,9 @@ func (v *visit) proxy() string {
 type outcome struct {
 	Command string
 	Status  string
-	OK      bool
+	// Class is how the request has ended, and Masked is true if the status hides an error.
+	Class   requestclass.Class
+	Masked  bool
 	Took    string
 	Headers []string
 	Body    string
@@ -81,9 +84,13 @@ type outcome struct {
 	// From, Host and Stage are the parameters of the link to the "Why?" diagnosis page. The link is shown
 	// if the call got no response or a server error.
 	From, Host, Stage string
-	// Broken is true if the status is 500 or higher.
-	Broken bool
 }
+
+// OK reports whether the request has succeeded. A redirect is neither a success nor an error.
+func (o outcome) OK() bool { return o.Class == requestclass.Served }
+
+// Broken reports whether the edge or the backend has failed.
+func (o outcome) Broken() bool { return o.Class == requestclass.Failed }
 
 const (
 	// callPatience is the timeout of a call. It is longer than the timeout of an integration.
@@ -206,6 +213,7 @@ func (v *visit) send(o *outcome, request *http.Request) (decision string) {
 			return errors.Join(errors.New(strings.TrimSpace(string(why))), err)
 		},
 	}
+	request.Header.Set(requestclass.Header, cmp.Or(request.Header.Get(requestclass.Header), requestclass.Plain))
 	began := time.Now()
 	answer, err := transport.RoundTrip(request.WithContext(ctx))
 	o.Took = time.Since(began).Round(time.Millisecond).String()
@@ -220,16 +228,24 @@ func (v *visit) send(o *outcome, request *http.Request) (decision string) {
 		return ""
 	}
 	defer answer.Body.Close()
+	o.read(answer)
+	return answer.Header.Get("x-postern-decision")
+}
+
+// read fills the outcome from a response.
+func (o *outcome) read(answer *http.Response) {
+	report, _ := requestclass.OfResponse(answer.StatusCode, answer.Header)
+	o.Class = report.Class
+	o.Masked = report.Class.IsMaskedBy(answer.StatusCode)
 	body, err := io.ReadAll(io.LimitReader(answer.Body, maxAnswer+1))
 	if len(body) > maxAnswer {
 		body = append(body[:maxAnswer], fmt.Sprintf("\n… only the first %d KB are shown", maxAnswer>>10)...)
 	}
 	if err != nil {
 		o.Failed = "the answer ended early: " + err.Error()
+		o.Class = requestclass.Failed
 	}
 	o.Status = answer.Status
-	o.OK = answer.StatusCode < 400
-	o.Broken = answer.StatusCode >= 500
 	o.Body = strings.ToValidUTF8(string(body), "\uFFFD")
 	o.Version = answer.Header.Get("x-postern-version")
 	for _, name := range slices.Sorted(maps.Keys(answer.Header)) {
@@ -237,5 +253,4 @@ func (v *visit) send(o *outcome, request *http.Request) (decision string) {
 			o.Headers = append(o.Headers, name+": "+value)
 		}
 	}
-	return answer.Header.Get("x-postern-decision")
 }
