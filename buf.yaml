@@ -19,7 +19,3 @@ breaking:
   use:
     # What is sent or stored stays, and so do the services.
     - PACKAGE
-  ignore_only:
-    # The exclusion filters were placeholders of the wrong type, and every request that set them was refused.
-    FIELD_SAME_TYPE:
-      - proto/postern/ecr/v1/ecr.proto

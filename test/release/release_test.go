@@ -1,6 +1,8 @@
 package release
 
 import (
+	"bytes"
+	"encoding/json"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -68,13 +70,24 @@ func TestProtocols(t *testing.T) {
 	}
 	ForEach(t, here, "protocols.binpb.gz", func(t *testing.T, file string) {
 		// Imports such as descriptor.proto come with buf, and differ between its versions.
-		// buf accepts breaking.ignore_only only if it compares one module, so leave out the third-party module.
 		cmd := exec.CommandContext(t.Context(), buf, "breaking", "--exclude-imports", "--exclude-path", "proto/third_party/google",
-			"--against", filepath.Join(here, file))
+			"--error-format", "json", "--against", filepath.Join(here, file))
 		cmd.Dir = root
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Errorf("buf breaking: %v\n%s\tMessages only grow. A deliberate change needs breaking.ignore_only in buf.yaml.", err, out)
+		cmd.Stderr = t.Output()
+		out, err := cmd.Output()
+		if err != nil && len(out) == 0 {
+			t.Fatalf("buf breaking: %v", err)
 		}
+		// buf can exempt only whole files, so the list of deliberate changes decides.
+		var differences []string
+		for line := range bytes.Lines(out) {
+			var change struct{ Path, Message string }
+			if err := json.Unmarshal(line, &change); err != nil {
+				t.Fatalf("buf breaking printed %q: %v", line, err)
+			}
+			differences = append(differences, filepath.ToSlash(change.Path)+": "+change.Message)
+		}
+		Check(t, accepted, differences)
 	})
 }
 
