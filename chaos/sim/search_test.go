@@ -16,6 +16,9 @@ func TestSearch(t *testing.T) {
 	seeds, err := strconv.Atoi(os.Getenv("SEEDS"))
 	if err != nil {
 		seeds = 8
+		if testing.Short() {
+			seeds /= 4
+		}
 	}
 	began := time.Now()
 	found, err := Search{Seeds: seeds, Experiment: func(seed uint64) (*experiment.Experiment, error) {

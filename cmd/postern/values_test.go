@@ -124,6 +124,11 @@ func TestOneMeaning(t *testing.T) {
 		}
 		return fmt.Sprintf("%#v", v)
 	}
+	// After the first flag of a type, each flag gets one in stride of the values.
+	stride := 5
+	if testing.Short() {
+		stride *= 3
+	}
 	flags, accepted := 0, 0
 	seen := map[string]bool{}
 	for _, command := range append(parser.Model.Leaves(false), parser.Model.Node) {
@@ -148,7 +153,7 @@ func TestOneMeaning(t *testing.T) {
 			// Flags of one type differ in little more than their limits.
 			kind := fmt.Sprint(flag.Target.Type(), flag.Enum, flag.Tag.Sep)
 			for i, value := range values {
-				if seen[kind] && i%5 != flags%5 {
+				if seen[kind] && i%stride != flags%stride {
 					continue
 				}
 				want := read(smaller, flag.Name, given(leaf, flag.Name, "--"+flag.Name+"="+value))

@@ -237,12 +237,16 @@ func explainSeed(t *testing.T, seed uint64, identity bool) (near int) {
 
 // TestExplainGenerated explains generated policies and requests, as FuzzExplain does.
 func TestExplainGenerated(t *testing.T) {
+	seeds := 1200
+	if testing.Short() {
+		seeds /= 4
+	}
 	near := 0
-	for seed := range uint64(1200) {
+	for seed := range uint64(seeds) {
 		near += explainSeed(t, seed, seed%4 == 0)
 	}
 	t.Logf("%d near misses", near)
-	if near < 1200 {
+	if near < seeds {
 		t.Errorf("only %d near misses: the search has lost its way", near)
 	}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 var (
-	pairs     = flag.Uint64("pairs", 40, "how many generated pairs of policies to compare")
+	pairs     = flag.Uint64("pairs", 40, "how many generated pairs of policies to compare; -short compares a quarter")
 	firstPair = flag.Uint64("pair", 0, "seed of the first of them")
 )
 
@@ -41,7 +41,11 @@ func compare(t testing.TB, old, new []byte, o diff.Options) diff.Result {
 func TestGenerated(t *testing.T) {
 	verdicts := map[string]int{}
 	var slowest time.Duration
-	for i := range *pairs {
+	count := *pairs
+	if testing.Short() {
+		count /= 4
+	}
+	for i := range count {
 		began := time.Now()
 		seed := *firstPair + i
 		kind, r := comparePair(t, seed)
