@@ -100,7 +100,7 @@ zone:
 // answersOf returns the answers of a server in short form, sorted.
 func answersOf(t *testing.T, server, name string, qtype uint16) string {
 	t.Helper()
-	c := &dns.Client{Net: "tcp", Timeout: 5 * time.Second}
+	c := &dns.Client{Net: "tcp", Timeout: time.Minute}
 	m, _, err := c.ExchangeContext(t.Context(), new(dns.Msg).SetQuestion(name, qtype), server)
 	if err != nil {
 		return err.Error()

@@ -3,7 +3,6 @@ package runner
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -20,6 +19,7 @@ import (
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/test/poll"
 )
 
 // lab records what an experiment does to a cluster.
@@ -211,6 +211,7 @@ func TestProcess(t *testing.T) {
 	}
 	t.Setenv("GREETING", "hello")
 	left := filepath.Join(t.TempDir(), "left")
+	ended := filepath.Join(t.TempDir(), "ended")
 	j := execute(t, `
 title: t
 configuration: {who: {type: env, key: GREETING}, n: 5, now: {type: probe, name: now, provider: {type: process, path: echo, arguments: [dynamic]}}}
@@ -218,7 +219,7 @@ method:
 - {type: probe, name: list, provider: {type: process, path: printf, arguments: ["%s|%s|%s", "${who} you", "", "${n}", "${now}"]}}
 - {type: probe, name: shell, provider: {type: process, path: echo, arguments: "$who $n >&2; exit 3"}}
 - {type: probe, name: missing, provider: {type: process, path: no-such-program}}
-- {type: probe, name: slow, provider: {type: process, path: sh, timeout: 0.2, arguments: ["-c", "(sleep 1; touch `+left+`) & sleep 60"]}}
+- {type: probe, name: slow, provider: {type: process, path: sh, timeout: 0.2, arguments: ["-c", "(until test -e `+ended+`; do sleep 0.05; done; touch `+left+`) & sleep 60"]}}
 `, nil)
 	for i, want := range []string{
 		`succeeded {"status":0,"stderr":"","stdout":"hello you|5|dynamic"}`,
@@ -234,10 +235,13 @@ method:
 	if why := j.Run[3].Exception; len(why) != 1 || !strings.Contains(why[0], "did not end within 200ms") {
 		t.Errorf("slow failed with %q", why)
 	}
-	time.Sleep(time.Until(j.Run[3].startedAt.Add(1500 * time.Millisecond)))
-	if _, err := os.Stat(left); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("what the program had started was not killed: %v", err)
+	if err := os.WriteFile(ended, nil, 0o600); err != nil {
+		t.Fatal(err)
 	}
+	poll.Never(t, 500*time.Millisecond, "the program's child has outlived the step", func() bool {
+		_, err := os.Stat(left)
+		return err == nil
+	})
 }
 
 func TestInterrupted(t *testing.T) {

@@ -2,33 +2,39 @@ package traffic
 
 import (
 	"crypto/x509"
-	"net"
 	"net/http"
-	"net/http/httptest"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/internal/requestclass"
+	"github.com/posternhq/postern/test/memnet"
 )
 
 // serve starts one server for each handler, and returns a client that knows the servers as the edges a, b
 // and so on.
 func serve(t *testing.T, handlers ...http.HandlerFunc) *Client {
 	t.Helper()
+	return serveOn(t, new(memnet.Network), handlers...)
+}
+
+func serveOn(t *testing.T, network *memnet.Network, handlers ...http.HandlerFunc) *Client {
+	t.Helper()
 	config := Config{
 		Request: Request{Method: "GET", Host: "example.com", Path: "/test"},
-		Dial:    new(net.Dialer).DialContext,
+		Dial:    network.Dial,
 		Roots:   x509.NewCertPool(),
 		Timeout: time.Minute,
 	}
 	for i, handler := range handlers {
 		id := string(rune('a' + i))
-		server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		server := network.NewUnstartedServer(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("x-postern-edge", id)
 			handler(w, r)
-		}))
+		})
+		server.StartTLS()
 		t.Cleanup(server.Close)
 		config.Roots.AddCert(server.Certificate())
 		config.Edges = append(config.Edges, id)
@@ -59,32 +65,41 @@ func TestSendReachesTheChosenEdge(t *testing.T) {
 	}
 }
 
+// stalling returns a handler that sends no response until some time after its first request.
+func stalling(stall time.Duration) http.HandlerFunc {
+	end := sync.OnceValue(func() time.Time { return time.Now().Add(stall) })
+	return func(http.ResponseWriter, *http.Request) { time.Sleep(max(time.Until(end()), time.Millisecond)) }
+}
+
 // TestStallCountsForQueuedRequests stalls the only connection for the whole run. A closed-loop generator would
 // report one slow request. Here, half of the requests must have waited for about half of the stall.
 func TestStallCountsForQueuedRequests(t *testing.T) {
-	const stall = 400 * time.Millisecond
-	var first sync.Once
-	c := serve(t, func(http.ResponseWriter, *http.Request) { first.Do(func() { time.Sleep(stall) }) })
-	totals := Bench{Rate: 100, For: stall, Connections: 1, Record: history.New(nil, time.Now, nil)}.Run(t.Context(), c)
-	if totals.Responses != 40 || totals.Unsent != 0 || totals.Results[Result{history.Allowed, http.StatusOK, requestclass.Served}] != 40 {
-		t.Errorf("want 40 responses, got %+v", totals)
-	}
-	if median := totals.Latency.Quantile(0.5); median < stall*45/100 {
-		t.Errorf("the median latency is %v, although the server stalled for %v", median, stall)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		const stall = 400 * time.Millisecond
+		c := serve(t, stalling(stall))
+		totals := Bench{Rate: 100, For: stall, Connections: 1, Record: history.New(nil, time.Now, nil)}.Run(t.Context(), c)
+		if totals.Responses != 40 || totals.Unsent != 0 || totals.Results[Result{history.Allowed, http.StatusOK, requestclass.Served}] != 40 {
+			t.Errorf("want 40 responses, got %+v", totals)
+		}
+		if median := totals.Latency.Quantile(0.5); median < stall*45/100 {
+			t.Errorf("the median latency is %v, although the server stalled for %v", median, stall)
+		}
+	})
 }
 
 func TestStallIsMeasuredAtSaturation(t *testing.T) {
-	const stall = 400 * time.Millisecond
-	var first sync.Once
-	c := serve(t,
-		func(http.ResponseWriter, *http.Request) {},
-		func(http.ResponseWriter, *http.Request) { first.Do(func() { time.Sleep(stall) }) })
-	totals := Bench{For: stall, Connections: 4, Record: history.New(nil, time.Now, nil)}.Run(t.Context(), c)
-	// The edges share an address, so a new connection for either edge can lead to the stalled one.
-	if got := totals.Stall; got.Edge == AnyEdge || got.Length < stall {
-		t.Errorf("the longest stall is %+v, want at least %v at a known edge", got, stall)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		const stall = 400 * time.Millisecond
+		c := serve(t,
+			// Virtual time passes only if responses take some.
+			func(http.ResponseWriter, *http.Request) { time.Sleep(stall / 10) },
+			stalling(stall))
+		totals := Bench{For: stall, Connections: 4, Record: history.New(nil, time.Now, nil)}.Run(t.Context(), c)
+		// The edges share an address, so a new connection for either edge can lead to the stalled one.
+		if got := totals.Stall; got.Edge == AnyEdge || got.Length < stall {
+			t.Errorf("the longest stall is %+v, want at least %v at a known edge", got, stall)
+		}
+	})
 }
 
 func TestResponseOfNoEdge(t *testing.T) {
@@ -104,27 +119,27 @@ func TestResponseOfNoEdge(t *testing.T) {
 
 // TestWatchAddresses includes an address that completes the TCP handshake and then stays silent, as a network ACL does.
 func TestWatchAddresses(t *testing.T) {
-	c := serve(t,
-		func(http.ResponseWriter, *http.Request) {},
-		func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set("x-amzn-ErrorType", "AccessDeniedException")
-			w.WriteHeader(http.StatusForbidden)
-		})
-	c.cfg.Timeout = time.Second
-	silent, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer silent.Close()
-	checks := c.WatchAddresses(t.Context(), append(c.Addresses(), silent.Addr().String()), func() { time.Sleep(probeInterval) })
-	for i, want := range []struct{ dead, denied bool }{{}, {denied: true}, {dead: true}} {
-		got := checks[i]
-		if got.Attempts == 0 || (got.Failures == got.Attempts) != want.dead || got.Denied != want.denied {
-			t.Errorf("the check of address %d gave %+v, want %+v", i, got, want)
+	synctest.Test(t, func(t *testing.T) {
+		network := new(memnet.Network)
+		c := serveOn(t, network,
+			func(http.ResponseWriter, *http.Request) {},
+			func(w http.ResponseWriter, _ *http.Request) {
+				w.Header().Set("x-amzn-ErrorType", "AccessDeniedException")
+				w.WriteHeader(http.StatusForbidden)
+			})
+		c.cfg.Timeout = time.Second
+		silent := network.Listen()
+		defer silent.Close()
+		checks := c.WatchAddresses(t.Context(), append(c.Addresses(), silent.Addr().String()), func() { time.Sleep(probeInterval) })
+		for i, want := range []struct{ dead, denied bool }{{}, {denied: true}, {dead: true}} {
+			got := checks[i]
+			if got.Attempts == 0 || (got.Failures == got.Attempts) != want.dead || got.Denied != want.denied {
+				t.Errorf("the check of address %d gave %+v, want %+v", i, got, want)
+			}
 		}
-	}
-	c.cfg.Request.Plain = true
-	if got := c.WatchAddresses(t.Context(), []string{silent.Addr().String()}, func() {})[0]; got.Failures != 1 {
-		t.Errorf("the check of a silent address without TLS gave %+v, want 1 failure", got)
-	}
+		c.cfg.Request.Plain = true
+		if got := c.WatchAddresses(t.Context(), []string{silent.Addr().String()}, func() {})[0]; got.Failures != 1 {
+			t.Errorf("the check of a silent address without TLS gave %+v, want 1 failure", got)
+		}
+	})
 }

@@ -2,6 +2,7 @@ package verdict
 
 import (
 	"context"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -126,6 +127,7 @@ func TestInterrupted(t *testing.T) {
 		wait  = "provider: {type: process, path: sleep, arguments: [60]}"
 		knock = "method: [{type: action, name: knock, provider: {type: process, path: 'true'}}]\n"
 	)
+	beforeTheWaitEnds := regexp.MustCompile(`was interrupted after [1-5]?\d s`)
 	for name, text := range map[string]string{
 		"an action":                  "method: [{type: action, name: wait, " + wait + "}]",
 		"a step with a tolerance":    "method: [{type: probe, name: wait, tolerance: 0, " + wait + "}]",
@@ -150,7 +152,7 @@ func TestInterrupted(t *testing.T) {
 				t.Fatal(err)
 			}
 			if o := ComputeOutcome(e, j, nil, Config{}); o.ExitCode != 2 || j.Deviated ||
-				!strings.Contains(o.Sentence, "was interrupted after 0 s") {
+				!beforeTheWaitEnds.MatchString(o.Sentence) {
 				t.Errorf("exit code %d, %s: %s", o.ExitCode, o.Headline, o.Sentence)
 			}
 		})

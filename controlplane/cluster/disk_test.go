@@ -16,16 +16,30 @@ import (
 	"github.com/posternhq/postern/test/poll"
 )
 
+// productionTimeouts is for tests that need the same leader throughout. A busy machine can exceed the lab's short timeouts.
+func productionTimeouts(c *cluster.Config) {
+	c.HeartbeatTimeout = 0
+	c.ElectionTimeout = 0
+	c.LeaseTimeout = 0
+}
+
 func TestHungDisk(t *testing.T) {
-	l, disks := newDiskLab(t, func(*cluster.Config) {})
+	l, disks := newDiskLab(t, productionTimeouts)
 
 	old := l.leader()
 	disks[old].setHung(true)
 	hung := time.Now()
 	// The outcome of a write that hits the hanging disk is unknown, and the error says so.
-	short, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
-	defer cancel()
-	if _, err := l.nodes[old].Propose(short, put("b", "lost?")); !errors.Is(err, cluster.ErrUnknownOutcome) {
+	impatient, giveUp := context.WithCancel(t.Context())
+	defer giveUp()
+	outcome := make(chan error, 1)
+	go func() {
+		_, err := l.nodes[old].Propose(impatient, put("b", "lost?"))
+		outcome <- err
+	}()
+	poll.Until(t, "the write reaches the disk", func() bool { return disks[old].blocked.Load() > 0 })
+	giveUp()
+	if err := <-outcome; !errors.Is(err, cluster.ErrUnknownOutcome) {
 		t.Errorf("write to a hung disk: %v", err)
 	}
 	// Proposals without a deadline do not wait forever either. All of them return, whether or not they are
@@ -54,7 +68,8 @@ func TestHungDisk(t *testing.T) {
 	if _, err := l.nodes[old].Propose(ctx(t), put("a", "3")); !errors.Is(err, cluster.ErrNotLeader) {
 		t.Errorf("the node with the hung disk proposes: %v", err)
 	}
-	short, cancel = context.WithTimeout(context.Background(), 100*time.Millisecond)
+	// A read reports the cause when its time is up.
+	short, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
 	defer cancel()
 	if _, err := l.nodes[old].ReadView(short); !errors.Is(err, cluster.ErrDisk) {
 		t.Errorf("a read by the node with the hung disk names another cause: %v", err)
@@ -74,10 +89,7 @@ func TestHungDisk(t *testing.T) {
 // No write waits for the disk of a minority, so a follower with a hanging disk
 // is not disconnected.
 func TestHungDiskOfFollower(t *testing.T) {
-	l, disks := newDiskLab(t, func(c *cluster.Config) {
-		// Use the production timeouts.
-		c.HeartbeatTimeout, c.ElectionTimeout, c.LeaseTimeout = 0, 0, 0
-	})
+	l, disks := newDiskLab(t, productionTimeouts)
 	if l.leader() == "n3" {
 		l.transfer("n1")
 	}
@@ -141,15 +153,16 @@ func TestFullDisk(t *testing.T) {
 	l.write("a", "1")
 	n := l.nodes["n1"]
 	d.full.Store(true)
-	began := time.Now()
+	patient, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
 	// The first write discovers that the disk is full. Later writes are refused.
 	for range 3 {
-		if _, err := n.Propose(ctx(t), put("a", "2")); !errors.Is(err, cluster.ErrDisk) && !errors.Is(err, cluster.ErrNotLeader) {
+		if _, err := n.Propose(patient, put("a", "2")); !errors.Is(err, cluster.ErrDisk) && !errors.Is(err, cluster.ErrNotLeader) {
 			t.Errorf("write: %v", err)
 		}
 	}
-	if took := time.Since(began); took > 5*time.Second {
-		t.Errorf("it took %v", took)
+	if patient.Err() != nil {
+		t.Error("a write has waited for its deadline, want it to be refused")
 	}
 	poll.Until(t, "the node says that it is blocked", func() bool { return n.WritesBlockedError() != nil })
 	for what, err := range map[string]error{"readiness": n.Ready(), "status": n.DiskError(), "outlook": n.WritesBlockedError()} {

@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -17,6 +18,8 @@ type testDisk struct {
 	cluster.LogStore
 
 	writing sync.Mutex // held during each write
+	// blocked counts the writes that are hanging.
+	blocked atomic.Int32
 
 	mu      sync.Mutex
 	hung    chan struct{} // nil while the disk works
@@ -59,7 +62,9 @@ func (d *testDisk) write(do func() error) error {
 			defer d.writing.Unlock()
 			return do()
 		}
+		d.blocked.Add(1)
 		<-hung
+		d.blocked.Add(-1)
 	}
 }
 

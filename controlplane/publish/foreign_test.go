@@ -328,7 +328,11 @@ func TestKeysRevealAnEarlierCluster(t *testing.T) {
 		{"the empty cluster after its confirmation and a restart", emptyCluster, true},
 		{"a restored cluster after its confirmation", firstRestore, true},
 	} {
-		if resp := keys.sibling(c.identity, false).wait(0, time.Second); resp.GetReached() != c.reached {
+		timeout := time.Second
+		if c.reached {
+			timeout = time.Minute
+		}
+		if resp := keys.sibling(c.identity, false).wait(0, timeout); resp.GetReached() != c.reached {
 			t.Errorf("%s: got %v, want reached to be %t", c.name, resp, c.reached)
 		}
 	}

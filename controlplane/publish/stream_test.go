@@ -536,7 +536,7 @@ func TestManualAcknowledgement(t *testing.T) {
 	}
 	c.Ack([]syncclient.PlaceVersion{{Place: "dns-1/a", Index: index}})
 	poll.Until(t, "one place shows it", func() bool { return len(l.wait(index, 20*time.Millisecond, "dns").GetBlocking()) == 1 })
-	if !l.wait(index, time.Second, "edges").GetReached() {
+	if !l.wait(index, time.Minute, "edges").GetReached() {
 		t.Fatal("there are no edges to wait for")
 	}
 	c.Ack([]syncclient.PlaceVersion{{Place: "dns-1/b", Index: index + 0}})

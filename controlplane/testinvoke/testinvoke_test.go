@@ -80,8 +80,17 @@ func TestMethod(t *testing.T) {
 	} {
 		invocation := invocationOf(c.functions)
 		received.Store("")
-		i := mapping.Compile(&apigatewayv1.Integration{Type: &c.kind, Uri: &c.uri, HttpMethod: new("POST"), TimeoutInMillis: new(int32(300))}, mapping.API{})
+		i := mapping.Compile(&apigatewayv1.Integration{Type: &c.kind, Uri: &c.uri, HttpMethod: new("POST")}, mapping.API{})
+		timesOut := c.failure == "timeout"
+		if timesOut {
+			i.Timeout = 300 * time.Millisecond
+		}
 		r := all.Method(t.Context(), invocation, i)
+		// On a busy machine, the time can be up before the request is sent.
+		for timesOut && received.Load() == "" && i.Timeout < 30*time.Second {
+			i.Timeout *= 2
+			r = all.Method(t.Context(), invocation, i)
+		}
 		got := received.Load().(string)
 		if r.Status != c.status || string(r.Body) != c.body || !strings.HasPrefix(got, c.sent) || !strings.Contains(r.Failure, c.failure) || (r.Failure == "") != (c.failure == "") {
 			t.Errorf("%s: got %d %s, failure %q, the backend got %q", c.name, r.Status, r.Body, r.Failure, got)

@@ -40,8 +40,7 @@ func TestNoAnswerBeforeTheRequestEnds(t *testing.T) {
 	}))
 	defer backend.Close()
 	w := proxied(newWorld(), backend.URL)
-	w.route(0, "ANY", "/proxy/{proxy+}").Method.MethodIntegration.TimeoutInMillis = nil // a busy machine needs longer
-	w.stages[1].Routes = w.stages[0].Routes                                             // the public API
+	w.stages[1].Routes = w.stages[0].Routes // the public API
 	r := start(t, w, nil)
 	for _, second := range []bool{false, true} {
 		client := &http.Transport{ForceAttemptHTTP2: second, TLSClientConfig: &tls.Config{RootCAs: r.pool, ServerName: publicHost}}

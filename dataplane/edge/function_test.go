@@ -32,7 +32,7 @@ func functional(w *world, at string) *world {
 		return proto.String("arn:aws:apigateway:us-west-2:lambda:path/2015-03-31/functions/" + name + "/invocations")
 	}
 	integration := func(kind string, to *string) *apigatewayv1.Method {
-		return &apigatewayv1.Method{MethodIntegration: &apigatewayv1.Integration{Type: &kind, HttpMethod: proto.String("POST"), Uri: to, TimeoutInMillis: proto.Int32(2000)}}
+		return &apigatewayv1.Method{MethodIntegration: &apigatewayv1.Integration{Type: &kind, HttpMethod: proto.String("POST"), Uri: to}}
 	}
 	custom := integration("AWS", uri(pets))
 	custom.MethodIntegration.RequestTemplates = nullable(`{"op":"list"}`)

@@ -56,7 +56,7 @@ func refusing(t *testing.T, w *world) {
 		return m
 	}
 	backendAt := func(uri string) *apigatewayv1.Method {
-		return &apigatewayv1.Method{MethodIntegration: &apigatewayv1.Integration{Type: proto.String("HTTP_PROXY"), Uri: &uri, TimeoutInMillis: proto.Int32(50)}}
+		return &apigatewayv1.Method{MethodIntegration: &apigatewayv1.Integration{Type: proto.String("HTTP_PROXY"), Uri: &uri}}
 	}
 	s.Policy = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"execute-api:Invoke","Resource":"*"},
 		{"Effect":"Deny","Principal":"*","Action":"execute-api:Invoke","Resource":"` + arn(privateAPI) + `/prod/POST/denied"}]}`
@@ -74,7 +74,7 @@ func refusing(t *testing.T, w *world) {
 	add("/key", mock(200)).ApiKeyRequired = proto.Bool(true)
 	add("/mistake", mock(200)).MethodIntegration.RequestTemplates = nullable(`{}`)
 	add("/reading", mock(200)).MethodIntegration.RequestTemplates = nullable(`{"statusCode": $input.json('$.status')}`)
-	add("/echo", backendAt(slow.URL))
+	add("/echo", backendAt(slow.URL)).MethodIntegration.TimeoutInMillis = proto.Int32(50)
 	add("/closed", backendAt("http://"+freeport.Closed))
 	add("/json", mock(200)).MethodIntegration.PassthroughBehavior = proto.String("NEVER")
 	guarded := add("/guarded", mock(200))

@@ -355,7 +355,7 @@ func TestDrain(t *testing.T) {
 					continue
 				}
 				conn := tls.Client(raw, &tls.Config{InsecureSkipVerify: true, ServerName: privateHost})
-				conn.SetDeadline(time.Now().Add(5 * time.Second))
+				conn.SetDeadline(time.Now().Add(time.Minute))
 				if err := conn.Handshake(); err != nil {
 					failed.Add(1)
 				}

@@ -26,7 +26,7 @@ func proxied(w *world, backend string) *world {
 	w.stages[0].Routes = append(w.stages[0].Routes,
 		&edgev1.Route{ResourceId: "res100", Path: "/proxy/{proxy+}", HttpMethod: "ANY", Method: &apigatewayv1.Method{
 			MethodIntegration: &apigatewayv1.Integration{
-				Type: proto.String("HTTP_PROXY"), HttpMethod: proto.String("ANY"), Uri: proto.String(backend + "/{proxy}"), TimeoutInMillis: proto.Int32(2000),
+				Type: proto.String("HTTP_PROXY"), HttpMethod: proto.String("ANY"), Uri: proto.String(backend + "/{proxy}"),
 				RequestParameters: &awsv1.StringMap{Entries: map[string]string{"integration.request.path.proxy": "method.request.path.proxy"}},
 			}}},
 		&edgev1.Route{ResourceId: "res101", Path: "/mapped", HttpMethod: "GET", Method: &apigatewayv1.Method{

@@ -27,7 +27,6 @@ func transferWorld(t *testing.T, mode string, backend http.HandlerFunc) *world {
 	w := proxied(newWorld(), server.URL)
 	in := w.route(0, "ANY", "/proxy/{proxy+}").GetMethod().GetMethodIntegration()
 	in.ResponseTransferMode = &mode
-	in.TimeoutInMillis = nil
 	return w
 }
 

@@ -412,7 +412,11 @@ func TestTimeouts(t *testing.T) {
 			t.Errorf("after sending %q: got %s, want the connection closed", sent, got)
 		}
 	}
-	got := exchange(t, b.mixed, "POST / HTTP/1.1\r\n"+host+"Content-Length: 5\r\n\r\nhe", "POST", "GET")
+	var got []string
+	poll.Until(t, "the header arrives within its timeout", func() bool {
+		got = exchange(t, b.mixed, "POST / HTTP/1.1\r\n"+host+"Content-Length: 5\r\n\r\nhe", "POST", "GET")
+		return got[0] != "end"
+	})
 	if !strings.Contains(got[0], `"true"`) || got[1] != "end" {
 		t.Errorf("half a body: %s", got)
 	}

@@ -10,9 +10,12 @@ import (
 	"net/http/httptest"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/posternhq/postern/dataplane/mapping"
 	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/test/memnet"
 )
 
 // A reused connection still has the deadline of an earlier call. That deadline must neither cut short a
@@ -107,46 +110,67 @@ func TestLimit(t *testing.T) {
 	}
 }
 
+// memoryNetwork can only dial.
+type memoryNetwork struct {
+	netx.Network
+	memory memnet.Network
+}
+
+func (n *memoryNetwork) Dial(ctx context.Context, network, address string, _ ...netx.Option) (net.Conn, error) {
+	return n.memory.Dial(ctx, network, address)
+}
+
+// proxyInMemory is like proxyTo, for a test in virtual time.
+func proxyInMemory(t *testing.T, backend http.HandlerFunc) (*Pool, *mapping.Integration) {
+	network := &memoryNetwork{}
+	server := network.memory.NewUnstartedServer(backend)
+	server.Start()
+	t.Cleanup(server.Close)
+	p := New(Config{Network: network})
+	t.Cleanup(p.Close)
+	return p, mapping.Compile(integrationOf("HTTP_PROXY", server.URL), mapping.API{})
+}
+
 // The integration timeout measures the backend's time. Time spent waiting for a slow client does not count,
 // but time spent waiting for a backend that stops reading does.
 func TestSlowUpload(t *testing.T) {
-	const timeout, part = 300 * time.Millisecond, smallBody
-	reading := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		n, _ := io.Copy(io.Discard, r.Body)
-		fmt.Fprint(w, n)
-	}))
-	defer reading.Close()
-	stopped := make(chan struct{})
-	stuck := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-stopped }))
-	defer stuck.Close()
-	defer close(stopped)
-	for _, c := range []struct {
-		backend string
-		// length is -1 if the length is not announced.
-		length int64
-		pause  time.Duration
-		parts  int
-		want   Fault
-	}{{reading.URL, 3 * part, timeout, 3, None}, {reading.URL, -1, timeout, 3, None}, {stuck.URL, -1, 0, 1 << 20, Timeout}} {
-		p, in := proxyTo(t, c.backend)
-		in.Timeout = timeout
-		body, client := io.Pipe()
-		go func() {
-			defer client.Close()
-			for range c.parts {
-				time.Sleep(c.pause)
-				if _, err := client.Write(make([]byte, part)); err != nil {
-					return
-				}
-			}
-		}()
-		r := httptest.NewRequest("POST", "/", body)
-		r.ContentLength = c.length
-		w := httptest.NewRecorder()
-		fault, err := p.Serve(w, &Call{Request: r, Integration: in, APIID: "abcde12345", Input: InputOf(r)})
-		if fault != c.want || fault == None && w.Body.String() != fmt.Sprint(c.parts*part) {
-			t.Errorf("%+v: fault %v, %v, %s", c, fault, err, w.Body)
+	synctest.Test(t, func(t *testing.T) {
+		const timeout, part = 300 * time.Millisecond, smallBody
+		reading := func(w http.ResponseWriter, r *http.Request) {
+			n, _ := io.Copy(io.Discard, r.Body)
+			fmt.Fprint(w, n)
 		}
-		body.Close()
-	}
+		stopped := make(chan struct{})
+		stuck := func(http.ResponseWriter, *http.Request) { <-stopped }
+		defer close(stopped)
+		for _, c := range []struct {
+			backend http.HandlerFunc
+			// length is -1 if the length is not announced.
+			length int64
+			pause  time.Duration
+			parts  int
+			want   Fault
+		}{{reading, 3 * part, timeout, 3, None}, {reading, -1, timeout, 3, None}, {stuck, -1, 0, 1 << 20, Timeout}} {
+			p, in := proxyInMemory(t, c.backend)
+			in.Timeout = timeout
+			body, client := io.Pipe()
+			go func() {
+				defer client.Close()
+				for range c.parts {
+					time.Sleep(c.pause)
+					if _, err := client.Write(make([]byte, part)); err != nil {
+						return
+					}
+				}
+			}()
+			r := httptest.NewRequest("POST", "/", body)
+			r.ContentLength = c.length
+			w := httptest.NewRecorder()
+			fault, err := p.Serve(w, &Call{Request: r, Integration: in, APIID: "abcde12345", Input: InputOf(r)})
+			if fault != c.want || fault == None && w.Body.String() != fmt.Sprint(c.parts*part) {
+				t.Errorf("%+v: fault %v, %v, %s", c, fault, err, w.Body)
+			}
+			body.Close()
+		}
+	})
 }

@@ -147,24 +147,24 @@ func TestBadAnswers(t *testing.T) {
 
 // A call ends, and its connection is closed, when the client disconnects or the call times out.
 func TestCallsEndWithTheirContext(t *testing.T) {
-	released := make(chan struct{})
-	b := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		<-r.Context().Done()
-		released <- struct{}{}
-	}))
-	defer b.Close()
-	p, in := proxyTo(t, b.URL)
-	ctx, cancel := context.WithCancel(t.Context())
-	time.AfterFunc(20*time.Millisecond, cancel)
-	if _, fault, err := callBy(ctx, p, in, "GET"); fault != Aborted {
-		t.Errorf("client gone: fault %v, %v", fault, err)
-	}
-	<-released
-	in.Timeout = 20 * time.Millisecond
-	if _, fault, err := callBy(t.Context(), p, in, "GET"); fault != Timeout {
-		t.Errorf("too late: fault %v, %v", fault, err)
-	}
-	<-released
+	synctest.Test(t, func(t *testing.T) {
+		released := make(chan struct{})
+		p, in := proxyInMemory(t, func(_ http.ResponseWriter, r *http.Request) {
+			<-r.Context().Done()
+			released <- struct{}{}
+		})
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(20*time.Millisecond, cancel)
+		if _, fault, err := callBy(ctx, p, in, "GET"); fault != Aborted {
+			t.Errorf("client gone: fault %v, %v", fault, err)
+		}
+		<-released
+		in.Timeout = 20 * time.Millisecond
+		if _, fault, err := callBy(t.Context(), p, in, "GET"); fault != Timeout {
+			t.Errorf("too late: fault %v, %v", fault, err)
+		}
+		<-released
+	})
 }
 
 // A backend may close a connection after its response without announcing it. The close must have had time

@@ -1,11 +1,11 @@
 package policy_test
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"flag"
 	"fmt"
-	"math"
 	"net/netip"
 	"runtime"
 	"strings"
@@ -13,14 +13,16 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+	"unicode"
 
 	"github.com/posternhq/postern/dataplane/policy"
+	"github.com/posternhq/postern/internal/cputime"
 	"github.com/posternhq/postern/test/policytest"
 	"github.com/posternhq/postern/test/reference"
 )
 
 var (
-	documents = flag.Uint64("documents", 2500, "how many generated policies to compare, each with 8 requests")
+	documents = flag.Uint64("documents", 2500, "how many generated policies to compare, each with 8 requests; -short compares a quarter")
 	firstSeed = flag.Uint64("seed", 0, "seed of the first of them")
 )
 
@@ -28,13 +30,17 @@ var (
 // and requests. A failure prints its seed, which FuzzEval also accepts. The flags -documents and -seed
 // select how many documents are generated, and which.
 func TestAgainstReference(t *testing.T) {
+	count := *documents
+	if testing.Short() {
+		count /= 4
+	}
 	var next atomic.Uint64
 	var total [policy.ExplicitDeny + 1]atomic.Int64
 	var workers sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		workers.Go(func() {
 			effects := map[policy.Effect]int{}
-			for i := next.Add(1) - 1; i < *documents && !t.Failed(); i = next.Add(1) - 1 {
+			for i := next.Add(1) - 1; i < count && !t.Failed(); i = next.Add(1) - 1 {
 				compareSeed(t, *firstSeed+i, effects)
 			}
 			for e, n := range effects {
@@ -46,10 +52,10 @@ func TestAgainstReference(t *testing.T) {
 	if t.Failed() {
 		return
 	}
-	t.Logf("%d cases (seeds %d to %d), each unbound and bound: no difference; %d silent, %d allow, %d explicit-deny", *documents*casesPerDocument,
-		*firstSeed, *firstSeed+*documents-1, total[policy.Silent].Load(), total[policy.Allow].Load(), total[policy.ExplicitDeny].Load())
+	t.Logf("%d cases (seeds %d to %d), each unbound and bound: no difference; %d silent, %d allow, %d explicit-deny", count*casesPerDocument,
+		*firstSeed, *firstSeed+count-1, total[policy.Silent].Load(), total[policy.Allow].Load(), total[policy.ExplicitDeny].Load())
 	for e := range total {
-		if total[e].Load() < int64(*documents)/10 {
+		if total[e].Load() < int64(count)/10 {
 			t.Errorf("only %d decisions are %v: the generator has lost its way", total[e].Load(), policy.Effect(e))
 		}
 	}
@@ -297,12 +303,15 @@ func TestGlobIsNotExponential(t *testing.T) {
 		prog := compile(t, fmt.Sprintf(`{"Statement":[{"Effect":"Allow","Principal":"*","Action":"*","Resource":"execute-api:/%s"}]}`, pattern))
 		r := hotRequest()
 		r.Resource = []byte("arn:aws:execute-api:us-east-1:111122223333:api/" + strings.Repeat("a", 8000))
-		start := time.Now()
-		if d := prog.Eval(r); d.Effect != policy.Silent {
-			t.Errorf("%.20s matches", pattern)
-		}
-		if took := time.Since(start); took > 2*time.Second {
-			t.Errorf("%.20s took %v", pattern, took)
+		matching := cpuTimeOf(func() {
+			if d := prog.Eval(r); d.Effect != policy.Silent {
+				t.Fatalf("%.20s matches", pattern)
+			}
+		})
+		// A matcher may scan the resource once for each character of the pattern.
+		scanning := cpuTimeOf(func() { _ = bytes.IndexFunc(r.Resource, unicode.IsSpace) }) * time.Duration(len(pattern))
+		if matching > 10*scanning {
+			t.Errorf("%.20s took %v, more than 10 times the %v of scanning", pattern, matching, scanning)
 		}
 	}
 }
@@ -348,26 +357,30 @@ func TestCompileIsBounded(t *testing.T) {
 		compile(t, doc)
 		runtime.ReadMemStats(&after)
 		// Decoding the same text as JSON measures the speed of the machine.
-		compiling := fastest(func() { compile(t, doc) })
-		decoding := fastest(func() { _ = json.Unmarshal([]byte(doc), new(any)) })
+		compiling := cpuTimeOf(func() { compile(t, doc) })
+		decoding := cpuTimeOf(func() { _ = json.Unmarshal([]byte(doc), new(any)) })
 		if compiling > 500*decoding {
 			t.Errorf("%s: compiling took %v, more than 500 times the %v of decoding", name, compiling, decoding)
 		}
-		if bytes := after.TotalAlloc - before.TotalAlloc; bytes > 10<<20 {
-			t.Errorf("%s: %d bytes", name, bytes)
+		if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 10<<20 {
+			t.Errorf("%s: %d bytes", name, allocated)
 		}
 	}
 }
 
-// fastest returns the shortest time of several calls, which a pause of the process does not affect.
-func fastest(f func()) time.Duration {
-	shortest := time.Duration(math.MaxInt64)
-	for range 5 {
-		start := time.Now()
+// cpuTimeOf returns the mean CPU time of a call, to which other processes add nothing.
+func cpuTimeOf(f func()) time.Duration {
+	// Some systems count CPU time in steps of 16 ms.
+	const enough = 20 * time.Millisecond
+	// The garbage of earlier work must not count.
+	runtime.GC()
+	began := cputime.Used()
+	for calls := 1; ; calls++ {
 		f()
-		shortest = min(shortest, time.Since(start))
+		if used := cputime.Used() - began; used >= enough {
+			return used / time.Duration(calls)
+		}
 	}
-	return shortest
 }
 
 func BenchmarkCompile(b *testing.B) {

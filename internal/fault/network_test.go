@@ -475,7 +475,7 @@ func TestPackets(t *testing.T) {
 				}
 			}
 			b := make([]byte, 10)
-			for {
+			for began := time.Now(); ; {
 				var n int
 				if toServer {
 					server.SetReadDeadline(time.Now().Add(100 * time.Millisecond))
@@ -483,6 +483,10 @@ func TestPackets(t *testing.T) {
 				} else {
 					client.SetReadDeadline(time.Now().Add(100 * time.Millisecond))
 					n, err = client.Read(b)
+				}
+				if errors.Is(err, os.ErrDeadlineExceeded) && !ok(got) && time.Since(began) < time.Minute {
+					// On a busy machine, a pause does not mean that all packets have arrived.
+					continue
 				}
 				if err != nil {
 					break

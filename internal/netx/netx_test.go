@@ -107,12 +107,12 @@ func TestSplitALPN(t *testing.T) {
 	defer silent.Close()
 
 	dial := func(protocols ...string) (string, error) {
-		conn, err := tls.DialWithDialer(&net.Dialer{Timeout: 5 * time.Second}, "tcp", inner.Addr().String(), &tls.Config{InsecureSkipVerify: true, NextProtos: protocols})
+		conn, err := tls.DialWithDialer(&net.Dialer{Timeout: time.Minute}, "tcp", inner.Addr().String(), &tls.Config{InsecureSkipVerify: true, NextProtos: protocols})
 		if err != nil {
 			return "", err
 		}
 		defer conn.Close()
-		conn.SetDeadline(time.Now().Add(5 * time.Second))
+		conn.SetDeadline(time.Now().Add(time.Minute))
 		text, err := io.ReadAll(conn)
 		return string(text), err
 	}

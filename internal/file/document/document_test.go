@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/posternhq/postern/internal/cputime"
 )
 
 const large = 1 << 20
@@ -124,10 +126,10 @@ func FuzzParse(f *testing.F) {
 		if len(text) > 4<<10 {
 			return
 		}
-		began := time.Now()
+		began := cputime.Used()
 		v, err := Parse(text, large)
-		if took := time.Since(began); took > 10*time.Second {
-			t.Errorf("%v for %d bytes", took, len(text))
+		if took := cputime.Used() - began; took > 10*time.Second {
+			t.Errorf("%v of CPU time for %d bytes", took, len(text))
 		}
 		if err != nil {
 			if e, ok := err.(*Error); !ok || e.Line < 1 || e.Column < 1 {
