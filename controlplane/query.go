@@ -8,9 +8,9 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
 
+	"github.com/posternhq/postern/controlplane/ask"
 	"github.com/posternhq/postern/controlplane/cluster"
 	"github.com/posternhq/postern/controlplane/publish"
-	"github.com/posternhq/postern/controlplane/service/admin"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
@@ -37,9 +37,9 @@ func (s *Server) newClusterQuerier() clusterQuerier {
 	return clusterQuerier{self: s.cfg.ID, askLocal: own, peers: s.node.Peers, dial: s.peers.Conn}
 }
 
-// Ask implements admin.Questions. It asks all nodes at once, and returns early if
+// Ask implements ask.Questions. It asks all nodes at once, and returns early if
 // an answer is conclusive.
-func (q clusterQuerier) Ask(ctx context.Context, domain syncv1.Domain, query *syncv1.Query) (*admin.Asked, error) {
+func (q clusterQuerier) Ask(ctx context.Context, domain syncv1.Domain, query *syncv1.Query) (*ask.Asked, error) {
 	ctx, cancel := context.WithTimeout(ctx, clusterQueryTimeout)
 	defer cancel()
 	peers, err := q.peers(ctx)
@@ -53,20 +53,20 @@ func (q clusterQuerier) Ask(ctx context.Context, domain syncv1.Domain, query *sy
 	}
 	replies := make(chan reply, len(peers)+1)
 	var asking sync.WaitGroup
-	ask := func(node string, asker askFunc) {
+	send := func(node string, asker askFunc) {
 		asking.Go(func() {
 			answer, err := asker(ctx, &clusterv1.AskRequest{Domain: domain, Query: query})
 			replies <- reply{node, answer, err}
 		})
 	}
-	ask(q.self, q.askLocal)
+	send(q.self, q.askLocal)
 	for _, p := range peers {
 		if p.ID != q.self {
-			ask(p.ID, q.askFuncForPeer(p.Address))
+			send(p.ID, q.askFuncForPeer(p.Address))
 		}
 	}
 	go func() { asking.Wait(); close(replies) }()
-	asked := &admin.Asked{Silent: map[string]string{}}
+	asked := &ask.Asked{Silent: map[string]string{}}
 	for r := range replies {
 		if r.err != nil {
 			asked.Silent[r.node] = status.Convert(r.err).Message()
@@ -74,7 +74,7 @@ func (q clusterQuerier) Ask(ctx context.Context, domain syncv1.Domain, query *sy
 		}
 		for _, one := range r.answer.GetReplies() {
 			if publish.IsConclusiveAnswer(one.GetAnswer()) {
-				return &admin.Asked{Replies: []*clusterv1.Reply{one}}, nil
+				return &ask.Asked{Replies: []*clusterv1.Reply{one}}, nil
 			}
 		}
 		asked.Replies = append(asked.Replies, r.answer.GetReplies()...)

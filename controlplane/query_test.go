@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
+	"github.com/posternhq/postern/controlplane/ask"
 	"github.com/posternhq/postern/controlplane/cluster"
-	"github.com/posternhq/postern/controlplane/service/admin"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
@@ -73,11 +73,11 @@ func TestAskAcrossNodes(t *testing.T) {
 		t.Cleanup(server.Stop)
 		members = append(members, cluster.Peer{ID: id, Address: listener.Addr().String()})
 	}
-	ask := func(ctx context.Context, id string) (*admin.Asked, error) {
+	query := func(ctx context.Context, id string) (*ask.Asked, error) {
 		return d.Ask(ctx, syncv1.Domain_DOMAIN_EDGE, &syncv1.Query{Question: &syncv1.Query_Decision{Decision: id}})
 	}
 	for id, edge := range map[string]string{"aaaaaaaaaa": "edge1", "bbbbbbbbbb": "edge2"} {
-		if f, err := ask(t.Context(), id); err != nil || len(f.Replies) != 1 || f.Replies[0].GetCarrier() != edge || f.Replies[0].GetAnswer().GetDecision() == nil {
+		if f, err := query(t.Context(), id); err != nil || len(f.Replies) != 1 || f.Replies[0].GetCarrier() != edge || f.Replies[0].GetAnswer().GetDecision() == nil {
 			t.Errorf("Ask(%s) = %v, %v; want one decision, from %s", id, f, err, edge)
 		}
 	}
@@ -87,12 +87,12 @@ func TestAskAcrossNodes(t *testing.T) {
 		<-hangs
 		cancel()
 	}()
-	f, err := ask(ctx, unknown)
+	f, err := query(ctx, unknown)
 	if err != nil || len(f.Replies) > 2 || f.Silent["n4"] != "context canceled" {
 		t.Errorf("cancelled Ask = %v, %v; want at most 2 replies, and n4 silent because of the cancellation", f, err)
 	}
 	d.peers = func(context.Context) ([]cluster.Peer, error) { return nil, errors.New("no group yet") }
-	if _, err := ask(t.Context(), "aaaaaaaaaa"); status.Code(err) != codes.Unavailable {
+	if _, err := query(t.Context(), "aaaaaaaaaa"); status.Code(err) != codes.Unavailable {
 		t.Errorf("without a group: %v", err)
 	}
 }

@@ -22,6 +22,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/ask"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/dnschange"
 	"github.com/posternhq/postern/controlplane/state"
@@ -73,7 +74,7 @@ type Config struct {
 	service.Config
 	Membership Membership
 	Places     Places
-	Questions  Questions
+	Questions  ask.Questions
 	// Term returns this node's Raft term. It may be nil.
 	Term func() uint64
 	// Identity returns the cluster's identity. It may be nil.

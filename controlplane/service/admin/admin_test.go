@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/posternhq/postern/controlplane/ask"
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/controlplane/model/identity"
 	"github.com/posternhq/postern/controlplane/service/ec2"
@@ -91,7 +92,7 @@ type lab struct {
 }
 
 // noAnswers stands for a cluster without connected edges and DNS servers.
-var noAnswers = answering(func(syncv1.Domain, *syncv1.Query) *Asked { return &Asked{} })
+var noAnswers = answering(func(syncv1.Domain, *syncv1.Query) *ask.Asked { return &ask.Asked{} })
 
 func newLab(t *testing.T) *lab {
 	l := &lab{Lab: servicetest.NewLab(t, ec2.New), node: &oneNode{leads: true}, places: &registered{}}
@@ -465,9 +466,9 @@ func TestStatusWithoutLeader(t *testing.T) {
 }
 
 // answering stands in for the edges and DNS servers of a cluster.
-type answering func(domain syncv1.Domain, q *syncv1.Query) *Asked
+type answering func(domain syncv1.Domain, q *syncv1.Query) *ask.Asked
 
-func (f answering) Ask(_ context.Context, domain syncv1.Domain, q *syncv1.Query) (*Asked, error) {
+func (f answering) Ask(_ context.Context, domain syncv1.Domain, q *syncv1.Query) (*ask.Asked, error) {
 	return f(domain, q), nil
 }
 
@@ -477,16 +478,16 @@ func TestExplainDecision(t *testing.T) {
 	for _, id := range []string{"edge1", "edge2", "edge3"} {
 		ok(l.RegisterPlaces(t.Context(), &adminv1.RegisterPlacesRequest{Places: []*adminv1.PlaceRegistration{{Id: id, Kind: "edge", Instance: "i", Carrier: id}}}))
 	}
-	admin := New(Config{Config: l.Config, Membership: l.node, Places: l.places, Questions: answering(func(domain syncv1.Domain, q *syncv1.Query) *Asked {
+	admin := New(Config{Config: l.Config, Membership: l.node, Places: l.places, Questions: answering(func(domain syncv1.Domain, q *syncv1.Query) *ask.Asked {
 		const held = "0123456789"
 		if domain == syncv1.Domain_DOMAIN_EDGE && q.GetDecision() == held {
 			d := &edgev1.Decision{Id: held, Edge: "edge1", Result: "unauthenticated", Reason: "unknown key", AccessKey: key}
-			return &Asked{Replies: []*clusterv1.Reply{{Carrier: "edge1", Answer: &syncv1.Answer{Message: &syncv1.Answer_Decision{Decision: d}}}}}
+			return &ask.Asked{Replies: []*clusterv1.Reply{{Carrier: "edge1", Answer: &syncv1.Answer{Message: &syncv1.Answer_Decision{Decision: d}}}}}
 		}
 		search := func(s *edgev1.DecisionSearch) *syncv1.Answer {
 			return &syncv1.Answer{Message: &syncv1.Answer_Search{Search: s}}
 		}
-		return &Asked{
+		return &ask.Asked{
 			Replies: []*clusterv1.Reply{
 				{Carrier: "edge1", Answer: search(&edgev1.DecisionSearch{Capacity: 4096, Kept: 2, OldestUnixNano: 1577836800e9})},
 				{Carrier: "edge2", Unanswered: "it did not answer in time"},

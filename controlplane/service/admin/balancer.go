@@ -26,7 +26,7 @@ func (a *server) balancerSockets(v *state.View, c service.Caller, connected map[
 			case err != nil || s.GetBindAddress() == "":
 			case public[s.GetAddress()]:
 				all = append(all, s)
-			case a.mayUse(c, vpc) || connected[vpc.GetKey().GetId()]:
+			case a.scope(v, c).MayUse(vpc) || connected[vpc.GetKey().GetId()]:
 				address = netx.ToLoopback(octet(v, vpc.GetVpc()), address)
 				all = append(all, &statev1.BalancerSocket{Address: address.String(), Port: s.GetPort(), BindAddress: s.GetBindAddress()})
 			}

@@ -3,6 +3,8 @@ package admin
 import (
 	"context"
 
+	"github.com/posternhq/postern/controlplane/ask"
+	"github.com/posternhq/postern/controlplane/lookup"
 	"github.com/posternhq/postern/controlplane/service"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
@@ -15,11 +17,11 @@ func (a *server) GetCanaryCounts(ctx context.Context, req *adminv1.GetCanaryCoun
 	if err != nil {
 		return nil, err
 	}
-	api, err := a.findAPI(v, service.CallerOf(ctx), req.GetQuery().GetApiId())
+	api, err := a.scope(v, service.CallerOf(ctx)).API(req.GetQuery().GetApiId())
 	if err != nil {
 		return nil, err
 	}
-	stage, err := findStage(v, api, req.GetQuery().GetStage())
+	stage, err := lookup.Stage(v, api, req.GetQuery().GetStage())
 	if err != nil {
 		return nil, err
 	}
@@ -35,7 +37,7 @@ func (a *server) GetCanaryCounts(ctx context.Context, req *adminv1.GetCanaryCoun
 		}
 	}
 	// A silent node is not reported. Its edges have either answered through another node, or are listed.
-	answer.Unreached = a.unreached(&Asked{Replies: asked.Replies}, "edge", func(edge string) bool { return answer.Edges[edge] != nil })
+	answer.Unreached = a.unreached(&ask.Asked{Replies: asked.Replies}, "edge", func(edge string) bool { return answer.Edges[edge] != nil })
 	if canary := stage.GetCanarySettings(); canary != nil {
 		answer.CanaryOutdated = a.cfg.EditedSince == nil || a.cfg.EditedSince(v, api, canary.GetDeploymentId())
 	}

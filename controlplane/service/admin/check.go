@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/posternhq/postern/controlplane/ask"
 	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/controlplane/diagnose/finding"
 	"github.com/posternhq/postern/controlplane/service"
@@ -47,20 +48,20 @@ func (a *server) Check(ctx context.Context, req *adminv1.CheckRequest) (*adminv1
 // storedQuestions asks edges and DNS servers only once what many traces of one check have in common: the answers for a
 // name, the health of targets, and the edges' versions.
 type storedQuestions struct {
-	Questions
-	// answers holds an *Asked for each encoded query.
+	ask.Questions
+	// answers holds an *ask.Asked for each encoded query.
 	answers sync.Map
 }
 
 // Ask implements Questions.
-func (s *storedQuestions) Ask(ctx context.Context, domain syncv1.Domain, query *syncv1.Query) (*Asked, error) {
+func (s *storedQuestions) Ask(ctx context.Context, domain syncv1.Domain, query *syncv1.Query) (*ask.Asked, error) {
 	// The dry run of a request is hardly ever repeated.
 	if query.GetProbe().GetHost() != "" {
 		return s.Questions.Ask(ctx, domain, query)
 	}
 	key := encoded(query)
 	if asked, isKnown := s.answers.Load(key); isKnown {
-		return asked.(*Asked), nil
+		return asked.(*ask.Asked), nil
 	}
 	asked, err := s.Questions.Ask(ctx, domain, query)
 	if err == nil {

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/apierr"
-	"github.com/posternhq/postern/controlplane/model/label"
+	"github.com/posternhq/postern/controlplane/lookup"
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
@@ -19,23 +19,6 @@ import (
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
-
-// These constants describe clients that are outside any VPC.
-const (
-	placeInternet = "internet"
-	placeOnPrem   = "onprem"
-	// tagRoutes is the tag that lists, separated by commas, the VPCs to which an
-	// on-premises client has a route.
-	tagRoutes = "postern:routes"
-)
-
-// onPremNetwork is the address range of the simulated on-premises network, which reaches VPCs as if through
-// Direct Connect.
-var onPremNetwork = netip.MustParsePrefix("192.168.0.0/16")
-
-// publicHost is the address of public clients and of their resolver. Postern simulates the public internet
-// with the part of the loopback network that no VPC uses.
-const publicHost = "127.0.0.1"
 
 // EnsureClient returns the network interface of a simulated client in a VPC or on premises, and creates the
 // interface if necessary. The interface is an ordinary record, so security groups apply to it, and callers
@@ -52,15 +35,15 @@ func (a *server) EnsureClient(ctx context.Context, req *adminv1.EnsureClientRequ
 		}
 	}
 	switch req.GetVpc() {
-	case placeInternet:
+	case lookup.Internet:
 		v, err := service.ReadView(ctx, a.cfg.Config)
 		if err != nil {
 			return nil, err
 		}
 		return a.withNetwork(ctx, v, &adminv1.EnsureClientResponse{
-			Address: publicHost, BindAddress: publicHost, Resolver: publicHost, Index: v.Index(),
+			Address: lookup.PublicHost, BindAddress: lookup.PublicHost, Resolver: lookup.PublicHost, Index: v.Index(),
 		}), nil
-	case placeOnPrem:
+	case lookup.OnPrem:
 		return a.ensureOnPrem(ctx, req)
 	}
 	return a.ensureInVPC(ctx, req)
@@ -68,26 +51,27 @@ func (a *server) EnsureClient(ctx context.Context, req *adminv1.EnsureClientRequ
 
 func (a *server) ensureInVPC(ctx context.Context, req *adminv1.EnsureClientRequest) (*adminv1.EnsureClientResponse, error) {
 	var (
-		client namedClient
+		client lookup.Client
 		seen   *state.View
 	)
 	index, err := a.ensure(ctx, func(v *state.View) (_ *statev1.Txn, err error) {
 		seen = v
-		find := a.findClient
+		scope := a.scope(v, service.CallerOf(ctx))
+		find := scope.Client
 		if req.GetLambda() {
-			find = a.findFunctionClient
+			find = scope.FunctionClient
 		}
-		client, err = find(v, service.CallerOf(ctx), req.GetVpc(), req.GetSubnet(), req.GetSecurityGroups())
-		if err == nil && client.txn != nil && service.AllowsStaleRead(ctx) && !req.GetLambda() {
-			client = client.orStandby(v)
+		client, err = find(req.GetVpc(), req.GetSubnet(), req.GetSecurityGroups())
+		if err == nil && client.Txn != nil && service.AllowsStaleRead(ctx) && !req.GetLambda() {
+			client = client.OrStandby(v)
 		}
-		return client.txn, err
+		return client.Txn, err
 	})
 	if err != nil {
 		return nil, err
 	}
-	eni := client.eni
-	vpc := client.vpc.GetVpc()
+	eni := client.Interface
+	vpc := client.VPC.GetVpc()
 	address, err := netip.ParseAddr(eni.GetPrivateIpAddress())
 	if err != nil {
 		return nil, fmt.Errorf("address of %s: %w", eni.GetNetworkInterfaceId(), err)
@@ -104,7 +88,7 @@ func (a *server) ensureInVPC(ctx context.Context, req *adminv1.EnsureClientReque
 		Resolver:           netx.ToLoopback(octet(seen, vpc), resolver).String(),
 		Index:              index,
 		Vpc:                vpc.GetVpc().GetVpcId(),
-		InstanceId:         client.instance,
+		InstanceId:         client.Instance,
 		InboundResolvers:   inboundResolversInVPC(seen, client),
 	}), nil
 }
@@ -123,25 +107,6 @@ func (a *server) ensure(ctx context.Context, build func(*state.View) (*statev1.T
 		return v.Index(), err
 	}
 	return 0, apierr.New(apierr.KindUnavailable, "", "This client does not exist yet, and a stale call can't create it")
-}
-
-// findVPC looks up a VPC by its ID or its label. A label lets a configuration refer to a VPC that did not
-// exist when the configuration was written.
-func (a *server) findVPC(v *state.View, c service.Caller, name string) (*statev1.Record, error) {
-	if r := v.Find(statev1.Type_TYPE_VPC, "", name); r != nil && a.mayUse(c, r) {
-		return r, nil
-	}
-	found, err := a.usableLabels(v, c, label.VPC).Find(name)
-	if err != nil {
-		return nil, err
-	}
-	if found == nil {
-		return nil, apierr.New(apierr.KindNotFound, "InvalidVpcID.NotFound",
-			"The vpc ID '%s' does not exist, and no VPC or instance has this Name tag or logical ID "+
-				"(aws ec2 describe-vpcs lists them; postern vpc exec also knows onprem and internet)",
-			name)
-	}
-	return found.Record, nil
 }
 
 // octet returns the x in a VPC's loopback range 127.x.0.0/16, or 0 if addresses are not translated.
@@ -164,7 +129,7 @@ func (a *server) ensureOnPrem(ctx context.Context, req *adminv1.EnsureClientRequ
 		c := service.CallerOf(ctx)
 		var routes []string
 		for _, name := range req.GetRoutes() {
-			r, err := a.findVPC(v, c, name)
+			r, err := a.scope(v, c).VPC(name)
 			if err != nil {
 				return nil, err
 			}
@@ -174,10 +139,10 @@ func (a *server) ensureOnPrem(ctx context.Context, req *adminv1.EnsureClientRequ
 		joined := strings.Join(slices.Compact(routes), ",")
 		taken := map[string]bool{}
 		txn := &statev1.Txn{}
-		for r := range v.FindPrefix(statev1.Type_TYPE_NETWORK_INTERFACE, "", placeOnPrem+"/") {
+		for r := range v.FindPrefix(statev1.Type_TYPE_NETWORK_INTERFACE, "", lookup.OnPrem+"/") {
 			known := r.GetNetworkInterface()
 			taken[known.GetPrivateIpAddress()] = true
-			if a.mayUse(c, r) && tagValue(known.GetTags(), tagRoutes) == joined {
+			if a.scope(v, c).MayUse(r) && lookup.RoutesOf(known) == joined {
 				eni = known
 				return nil, nil
 			}
@@ -186,27 +151,27 @@ func (a *server) ensureOnPrem(ctx context.Context, req *adminv1.EnsureClientRequ
 				txn.Deletes = append(txn.Deletes, r.GetKey(), onPremClaim(known.GetPrivateIpAddress()).Proto())
 			}
 		}
-		address, ok := firstFree(onPremNetwork, taken)
+		address, ok := lookup.FirstFree(lookup.OnPremNetwork, taken)
 		if !ok {
-			return nil, apierr.Limit("no free address is left on the on-premises network %s", onPremNetwork)
+			return nil, apierr.Limit("no free address is left on the on-premises network %s", lookup.OnPremNetwork)
 		}
 		eni = &ec2v1.NetworkInterface{
 			NetworkInterfaceId: proto.String(a.cfg.NewEC2ID("eni")),
-			VpcId:              proto.String(placeOnPrem),
+			VpcId:              proto.String(lookup.OnPrem),
 			PrivateIpAddress:   proto.String(address.String()),
 			Description:        proto.String("client behind Direct Connect"),
 			Tags: []*ec2v1.Tag{
 				{Key: proto.String("postern:client"), Value: proto.String("true")},
-				{Key: proto.String(tagRoutes), Value: proto.String(joined)},
+				{Key: proto.String(lookup.RoutesTag), Value: proto.String(joined)},
 			},
 		}
-		key := c.Key(statev1.Type_TYPE_NETWORK_INTERFACE, placeOnPrem+"/"+eni.GetNetworkInterfaceId())
+		key := c.Key(statev1.Type_TYPE_NETWORK_INTERFACE, lookup.OnPrem+"/"+eni.GetNetworkInterfaceId())
 		// Reserve the IP address with a record that must not exist yet, so that two concurrent requests
 		// cannot both take the address.
 		claim := onPremClaim(address.String())
 		txn.Guards = append(txn.Guards, service.GuardAbsent(claim), service.GuardAbsent(key))
 		txn.Puts = append(txn.Puts,
-			state.NewRecord(claim, &statev1.Token{Operation: placeOnPrem}),
+			state.NewRecord(claim, &statev1.Token{Operation: lookup.OnPrem}),
 			state.NewRecord(key, eni))
 		return txn, nil
 	})
@@ -218,44 +183,24 @@ func (a *server) ensureOnPrem(ctx context.Context, req *adminv1.EnsureClientRequ
 		NetworkInterfaceId: eni.GetNetworkInterfaceId(),
 		Address:            address.String(),
 		BindAddress:        netx.ToLoopback(netx.OnPremOctet, address).String(),
-		Resolver:           publicHost,
+		Resolver:           lookup.PublicHost,
 		Index:              index,
-		InboundResolvers:   inboundResolversOnPrem(seen, strings.Split(tagValue(eni.GetTags(), tagRoutes), ",")),
+		InboundResolvers:   inboundResolversOnPrem(seen, strings.Split(lookup.RoutesOf(eni), ",")),
 	}), nil
 }
 
 // onPremClaim returns the key of the record that reserves an address in the on-premises network.
 func onPremClaim(address string) state.Key {
-	return state.Key{Type: statev1.Type_TYPE_TOKEN, ID: placeOnPrem + "/" + address}
+	return state.Key{Type: statev1.Type_TYPE_TOKEN, ID: lookup.OnPrem + "/" + address}
 }
 
 // lostRoute reports whether an on-premises client has a route to a deleted VPC. Clients are looked up by
 // their exact set of routes, so such a client can never be used again.
 func lostRoute(v *state.View, eni *ec2v1.NetworkInterface) bool {
-	routes := tagValue(eni.GetTags(), tagRoutes)
+	routes := lookup.RoutesOf(eni)
 	return routes != "" && slices.ContainsFunc(strings.Split(routes, ","), func(vpc string) bool {
 		return v.Find(statev1.Type_TYPE_VPC, "", vpc) == nil
 	})
-}
-
-// firstFree returns the lowest free address of a network, from .0.10 on.
-func firstFree(network netip.Prefix, taken map[string]bool) (netip.Addr, bool) {
-	address := network.Addr()
-	for range 10 {
-		address = address.Next()
-	}
-	for ; network.Contains(address.Next()); address = address.Next() {
-		if !taken[address.String()] {
-			return address, true
-		}
-	}
-	return netip.Addr{}, false
-}
-
-// mayUse reports whether a caller may use an EC2 resource, such as a VPC. With authentication on, the
-// resource must belong to the caller's account. With authentication off, any resource may be used.
-func (a *server) mayUse(c service.Caller, r *statev1.Record) bool {
-	return !a.cfg.Guarded || r.GetKey().GetAccount() == c.Account
 }
 
 // withNetwork adds to a response the VPCs that the client can address, and the ports of the DNS servers and
@@ -274,7 +219,7 @@ func (a *server) withNetwork(ctx context.Context, v *state.View, answer *adminv1
 		connected[r.GetKey().GetId()] = true
 	}
 	for r := range v.All(statev1.Type_TYPE_VPC) {
-		if a.mayUse(c, r) && !connected[r.GetKey().GetId()] {
+		if a.scope(v, c).MayUse(r) && !connected[r.GetKey().GetId()] {
 			vpcs = append(vpcs, r)
 		}
 	}
@@ -286,7 +231,7 @@ func (a *server) withNetwork(ctx context.Context, v *state.View, answer *adminv1
 		})
 	}
 	for r := range v.All(statev1.Type_TYPE_SERVER) {
-		if a.mayUse(c, r) || connected[r.GetServer().GetVpcId()] {
+		if a.scope(v, c).MayUse(r) || connected[r.GetServer().GetVpcId()] {
 			answer.Servers = append(answer.Servers, r.GetServer())
 		}
 	}
@@ -324,13 +269,4 @@ func resolverPorts(places []*adminv1.Place) []uint32 {
 		}
 	}
 	return ports
-}
-
-func tagValue(tags []*ec2v1.Tag, key string) string {
-	for _, t := range tags {
-		if t.GetKey() == key {
-			return t.GetValue()
-		}
-	}
-	return ""
 }

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/lookup"
 	"github.com/posternhq/postern/controlplane/model/cause"
 	"github.com/posternhq/postern/controlplane/model/label"
 	"github.com/posternhq/postern/controlplane/model/leniency"
@@ -29,7 +30,7 @@ type trace struct {
 	admin  *server
 	ctx    context.Context
 	view   *state.View
-	caller service.Caller
+	scope  lookup.Scope
 	req    *adminv1.ExplainConnectionRequest
 	client client
 	target target
@@ -71,7 +72,7 @@ func (a *server) newTrace(ctx context.Context, v *state.View, req *adminv1.Expla
 		admin:       a,
 		ctx:         ctx,
 		view:        v,
-		caller:      service.CallerOf(ctx),
+		scope:       a.scope(v, service.CallerOf(ctx)),
 		req:         req,
 		response:    &adminv1.ExplainConnectionResponse{StatesReasons: true},
 		edges:       &edgeSurvey{results: map[string][]*edgev1.ProbeResult{}, faults: map[string][]string{}},
@@ -187,7 +188,7 @@ func (t *trace) branch(p *adminv1.ConnectionPath, choices []string, follow func(
 // causes returns the finder for the causes that the caller may see.
 func (t *trace) causes() cause.Finder {
 	if t.admin.cfg.Guarded {
-		return cause.Finder{View: t.view, Account: t.caller.Account}
+		return cause.Finder{View: t.view, Account: t.scope.Caller.Account}
 	}
 	return cause.Finder{View: t.view}
 }
@@ -230,12 +231,12 @@ func noInterface(name string) error {
 }
 
 // interfaceEnd looks up one of the caller's interfaces by its ID.
-func (a *server) interfaceEnd(v *state.View, c service.Caller, id string) (reach.Interface, error) {
-	for r := range v.FindPrefix(statev1.Type_TYPE_NETWORK_INTERFACE, "", "vpc-") {
-		if r.GetNetworkInterface().GetNetworkInterfaceId() != id || !a.mayUse(c, r) {
+func (t *trace) interfaceEnd(id string) (reach.Interface, error) {
+	for r := range t.view.FindPrefix(statev1.Type_TYPE_NETWORK_INTERFACE, "", "vpc-") {
+		if r.GetNetworkInterface().GetNetworkInterfaceId() != id || !t.scope.MayUse(r) {
 			continue
 		}
-		if at, ok := reach.At(v, r.GetKey(), r.GetNetworkInterface()); ok {
+		if at, ok := reach.At(t.view, r.GetKey(), r.GetNetworkInterface()); ok {
 			return at, nil
 		}
 	}
@@ -244,8 +245,8 @@ func (a *server) interfaceEnd(v *state.View, c service.Caller, id string) (reach
 
 // targetEndpoint returns the endpoint whose ID or label is the target, or nil.
 func (t *trace) targetEndpoint() (*statev1.Record, error) {
-	id, err := t.admin.usableLabels(t.view, t.caller, label.Endpoint).ID(t.req.GetTarget())
-	if r := t.view.Find(statev1.Type_TYPE_VPC_ENDPOINT, "", id); r != nil && t.admin.mayUse(t.caller, r) {
+	id, err := t.scope.Labels(label.Endpoint).ID(t.req.GetTarget())
+	if r := t.view.Find(statev1.Type_TYPE_VPC_ENDPOINT, "", id); r != nil && t.scope.MayUse(r) {
 		return r, nil
 	}
 	return nil, err
@@ -256,7 +257,7 @@ func (t *trace) targetEnds() ([]reach.Interface, error) {
 	target := t.req.GetTarget()
 	if address, ok := parseAddress(target); ok {
 		at, found := t.interfaceAt(address)
-		if !found || !t.client.hasRoute(t.view, at) && t.admin.cfg.Guarded && at.VPC().GetAccount() != t.caller.Account {
+		if !found || !t.client.hasRoute(t.view, at) && t.admin.cfg.Guarded && at.VPC().GetAccount() != t.scope.Caller.Account {
 			return nil, noInterface(target)
 		}
 		return []reach.Interface{at}, nil
@@ -271,7 +272,7 @@ func (t *trace) targetEnds() ([]reach.Interface, error) {
 	}
 	var ends []reach.Interface
 	for _, name := range names {
-		at, err := t.admin.interfaceEnd(t.view, t.caller, name)
+		at, err := t.interfaceEnd(name)
 		if err != nil {
 			return nil, err
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/ask"
 	"github.com/posternhq/postern/controlplane/model/cause"
 	"github.com/posternhq/postern/controlplane/model/identity"
 	"github.com/posternhq/postern/controlplane/service"
@@ -73,7 +74,7 @@ func (a *server) onlyOf(ctx context.Context, v *state.View) string {
 
 // lookedFor returns a message for a search that found nothing. The message says which edges were asked, and
 // which edges could not be reached.
-func (a *server) lookedFor(f *Asked) string {
+func (a *server) lookedFor(f *ask.Asked) string {
 	asked := map[string]string{}
 	for _, r := range f.Replies {
 		if s := r.GetAnswer().GetSearch(); s != nil {
@@ -83,9 +84,9 @@ func (a *server) lookedFor(f *Asked) string {
 			}
 		}
 	}
-	text := "Asked: " + listed(asked) + "."
+	text := "Asked: " + ask.Listed(asked) + "."
 	if missed := a.unreached(f, "edge", func(carrier string) bool { return asked[carrier] != "" }); len(missed) > 0 {
-		text += " Not reached: " + listed(missed) + "."
+		text += " Not reached: " + ask.Listed(missed) + "."
 	}
 	return text
 }
@@ -110,7 +111,7 @@ func (a *server) ListDecisions(ctx context.Context, req *adminv1.ListDecisionsRe
 		WithoutHealthChecks: q.GetWithoutHealthChecks(),
 	}
 	if q.GetApiId() != "" {
-		api, err := a.findAPI(v, service.CallerOf(ctx), q.GetApiId())
+		api, err := a.scope(v, service.CallerOf(ctx)).API(q.GetApiId())
 		if err != nil {
 			return nil, err
 		}

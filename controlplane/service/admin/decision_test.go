@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/posternhq/postern/controlplane/ask"
 	"github.com/posternhq/postern/controlplane/state"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
@@ -34,12 +35,12 @@ func TestListDecisions(t *testing.T) {
 	l.putAPI(t, servicetest.Account, "api0000001", "orders")
 	var asked *edgev1.DecisionQuery
 	decision := func(id string, at int64) *edgev1.Decision { return &edgev1.Decision{Id: id, TimeUnixNano: at} }
-	admin := New(Config{Config: l.Config, Membership: l.node, Places: l.places, Questions: answering(func(_ syncv1.Domain, q *syncv1.Query) *Asked {
+	admin := New(Config{Config: l.Config, Membership: l.node, Places: l.places, Questions: answering(func(_ syncv1.Domain, q *syncv1.Query) *ask.Asked {
 		asked = q.GetDecisions()
 		list := func(d ...*edgev1.Decision) *syncv1.Answer {
 			return &syncv1.Answer{Message: &syncv1.Answer_Decisions{Decisions: &edgev1.DecisionList{Decisions: d}}}
 		}
-		return &Asked{Replies: []*clusterv1.Reply{
+		return &ask.Asked{Replies: []*clusterv1.Reply{
 			{Carrier: "edge1", Answer: list(decision("b", 5), decision("a", 2))},
 			{Carrier: "edge2", Answer: list(decision("d", 7), decision("c", 5))},
 			{Carrier: "edge3", Unanswered: "it did not answer in time"}, // as an older one does
@@ -72,15 +73,15 @@ func TestDecisionsOfOtherAccounts(t *testing.T) {
 	cfg := l.Config
 	cfg.Guarded, cfg.Keyring = true, servicetest.Keyring(t)
 	var asked *edgev1.DecisionQuery
-	admin := New(Config{Config: cfg, Membership: l.node, Places: l.places, Questions: answering(func(_ syncv1.Domain, q *syncv1.Query) *Asked {
+	admin := New(Config{Config: cfg, Membership: l.node, Places: l.places, Questions: answering(func(_ syncv1.Domain, q *syncv1.Query) *ask.Asked {
 		if asked = q.GetDecisions(); asked != nil {
-			return &Asked{}
+			return &ask.Asked{}
 		}
 		d := &edgev1.Decision{
 			Id: q.GetDecision(), ApiId: "api0000001", Principal: "arn:aws:iam::" + third + ":user/ada",
 			Policies: []*edgev1.PolicyEvidence{{Kind: "resource", Text: "text", Statement: 1}, {Kind: "identity", Text: "text", Document: "text", Decided: true}},
 		}
-		return &Asked{Replies: []*clusterv1.Reply{{Carrier: "edge1", Answer: &syncv1.Answer{Message: &syncv1.Answer_Decision{Decision: d}}}}}
+		return &ask.Asked{Replies: []*clusterv1.Reply{{Carrier: "edge1", Answer: &syncv1.Answer{Message: &syncv1.Answer_Decision{Decision: d}}}}}
 	})})
 	ok(admin.CreateAccount(l.Ctx(), &adminv1.CreateAccountRequest{Id: servicetest.Account}))
 	for account, want := range map[string]string{servicetest.Account: "", other: other} {
@@ -107,12 +108,12 @@ func TestTryPolicy(t *testing.T) {
 	l := newLab(t)
 	l.putAPI(t, servicetest.Account, "api0000001", "orders")
 	var asked *edgev1.PolicyTrial
-	admin := New(Config{Config: l.Config, Membership: l.node, Places: l.places, Questions: answering(func(_ syncv1.Domain, q *syncv1.Query) *Asked {
+	admin := New(Config{Config: l.Config, Membership: l.node, Places: l.places, Questions: answering(func(_ syncv1.Domain, q *syncv1.Query) *ask.Asked {
 		asked = q.GetTrial()
 		result := func(r *edgev1.TrialResult) *syncv1.Answer {
 			return &syncv1.Answer{Message: &syncv1.Answer_Trial{Trial: r}}
 		}
-		return &Asked{Replies: []*clusterv1.Reply{
+		return &ask.Asked{Replies: []*clusterv1.Reply{
 			{Carrier: "edge1", Answer: result(&edgev1.TrialResult{Requests: 4, NewlyAllowed: 1, AllowedExample: &edgev1.Call{TimeUnixNano: 5, Path: "/a"}})},
 			{Carrier: "edge2", Answer: result(&edgev1.TrialResult{Requests: 3, NewlyAllowed: 2, NewlyRefused: 1, Undecided: 1, AllowedExample: &edgev1.Call{TimeUnixNano: 4}, RefusedExample: &edgev1.Call{TimeUnixNano: 4, Path: "/b"}})},
 		}}

@@ -11,30 +11,14 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/diagnose/access"
+	"github.com/posternhq/postern/controlplane/lookup"
 	"github.com/posternhq/postern/controlplane/service"
-	"github.com/posternhq/postern/controlplane/service/dnschange"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dataplane/route/destination"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
-
-// parseDestination parses a target. The result is empty if the whole target is the name of an API.
-func (a *server) parseDestination(v *state.View, c service.Caller, text string) destination.Destination {
-	isAPI := func(name string) bool {
-		_, err := a.findAPI(v, c, name)
-		return !isNotFound(err)
-	}
-	if strings.Contains(text, "/") && !strings.Contains(text, "://") && isAPI(text) {
-		return destination.Destination{}
-	}
-	return destination.Parse(text, isAPI)
-}
-
-func defaultHost(api *statev1.Record) string {
-	return api.GetKey().GetId() + "." + dnschange.APIDomain(api.GetKey().GetRegion())
-}
 
 // expandTarget returns the URL of a target that is a stage, or a URL without a scheme. It returns other targets unchanged.
 func (t *trace) expandTarget() (string, error) {
@@ -45,11 +29,11 @@ func (t *trace) expandTarget() (string, error) {
 			return given, err
 		}
 	}
-	to := t.admin.parseDestination(t.view, t.caller, given)
+	to := t.scope.Destination(given)
 	if to.URL != "" || to.API == "" {
 		return cmp.Or(to.URL, given), nil
 	}
-	api, err := t.admin.findAPI(t.view, t.caller, to.API)
+	api, err := t.scope.API(to.API)
 	if err != nil {
 		return "", err
 	}
@@ -58,7 +42,7 @@ func (t *trace) expandTarget() (string, error) {
 			return "", err
 		}
 	}
-	return "https://" + defaultHost(api) + "/" + to.Stage + to.Path, nil
+	return "https://" + lookup.DefaultHost(api) + "/" + to.Stage + to.Path, nil
 }
 
 // defaultPath chooses a path that has the request's method in the deployment of a stage.
@@ -137,7 +121,7 @@ func (a *server) hostOf(v *state.View, c service.Caller, text string) (string, e
 	if strings.HasSuffix(strings.ToLower(strings.TrimSuffix(text, ".")), ".arpa") {
 		return text, nil
 	}
-	to := a.parseDestination(v, c, text)
+	to := a.scope(v, c).Destination(text)
 	if to.URL != "" {
 		u, err := url.Parse(to.URL)
 		if err != nil || u.Hostname() == "" {
@@ -148,11 +132,11 @@ func (a *server) hostOf(v *state.View, c service.Caller, text string) (string, e
 	if text == "" || to.API == "" && strings.Contains(text, ".") {
 		return text, nil
 	}
-	api, err := a.findAPI(v, c, cmp.Or(to.API, text))
+	api, err := a.scope(v, c).API(cmp.Or(to.API, text))
 	switch {
 	case err == nil:
-		return defaultHost(api), nil
-	case isNotFound(err) && (to.API == "" || strings.Contains(to.Stage, ".")):
+		return lookup.DefaultHost(api), nil
+	case lookup.IsNotFound(err) && (to.API == "" || strings.Contains(to.Stage, ".")):
 		return text, nil
 	}
 	return "", err
@@ -160,15 +144,15 @@ func (a *server) hostOf(v *state.View, c service.Caller, text string) (string, e
 
 // placeOf returns the DNS place of a caller, which may be followed by a zone. It returns other names unchanged.
 func (a *server) placeOf(v *state.View, c service.Caller, name string) (string, error) {
-	if name == placeInternet {
+	if name == lookup.Internet {
 		return "public", nil
 	}
 	for _, end := range []int{len(name), max(0, strings.LastIndex(name, "/"))} {
-		vpc, err := a.findVPC(v, c, name[:end])
+		vpc, err := a.scope(v, c).VPC(name[:end])
 		if err == nil {
 			return vpc.GetVpc().GetVpc().GetVpcId() + name[end:], nil
 		}
-		if !isNotFound(err) {
+		if !lookup.IsNotFound(err) {
 			return "", err
 		}
 	}

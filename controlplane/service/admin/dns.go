@@ -12,6 +12,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/ask"
+	"github.com/posternhq/postern/controlplane/lookup"
 	"github.com/posternhq/postern/controlplane/model/cause"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
@@ -165,7 +167,7 @@ func concerns(change *statev1.DnsChange, subject string) bool {
 	if subject == "" || change.GetSubject() == subject || change.GetId() == strings.TrimPrefix(subject, "/change/") {
 		return true
 	}
-	name := canonical(subject)
+	name := lookup.CanonicalName(subject)
 	return slices.ContainsFunc(change.GetRecords(), func(r *statev1.RecordChange) bool {
 		return r.GetName() == name || strings.Contains(r.GetName(), strings.ToLower(subject))
 	})
@@ -201,47 +203,6 @@ var vpcInPlace = pattern.Lazy(`vpc-[0-9a-f]+`)
 // isNegative reports whether an answer says that the name does not exist.
 func isNegative(o *dnsv1.Outcome) bool { return o.GetResult().GetRcode() == "NXDOMAIN" }
 
-// explainName collects the explanations of all DNS servers.
-func (a *server) explainName(ctx context.Context, question *dnsv1.Question) (*adminv1.ExplainNameResponse, error) {
-	asked, err := a.cfg.Questions.Ask(ctx, syncv1.Domain_DOMAIN_DNS, &syncv1.Query{Question: &syncv1.Query_Name{Name: question}})
-	if err != nil {
-		return nil, err
-	}
-	answer := &adminv1.ExplainNameResponse{}
-	heard := map[string]bool{}
-	refused, known := "", []string(nil)
-	for _, r := range asked.Replies {
-		e := r.GetAnswer().GetExplanation()
-		switch {
-		case e == nil || heard[r.GetCarrier()]:
-			continue
-		case e.GetRefused() != "":
-			refused, known = e.GetRefused(), append(known, e.GetKnown()...)
-		default:
-			faults := linkFaultsOf(r.GetCarrier(), r.GetAnswer().GetFaults())
-			answer.Servers = append(answer.Servers, &adminv1.NameServer{Id: r.GetCarrier(), Explanation: e, LinkFaults: faults})
-		}
-		heard[r.GetCarrier()] = true
-	}
-	answer.Unreached = a.unreachedServers(asked, heard)
-	slices.SortFunc(answer.Servers, func(a, b *adminv1.NameServer) int { return cmp.Compare(a.GetId(), b.GetId()) })
-	switch {
-	case len(answer.Servers) > 0:
-		return answer, nil
-	case len(known) > 0:
-		slices.Sort(known)
-		return nil, apierr.NotFound("%s: must be one of %s", refused, strings.Join(known, ", "))
-	case refused != "":
-		return nil, apierr.BadRequest("%s", refused)
-	}
-	return nil, apierr.New(apierr.KindUnavailable, "", "no DNS server answers. Not reached: %s", listed(answer.Unreached))
-}
-
-// unreachedServers maps each DNS server that did not respond to the reason.
-func (a *server) unreachedServers(asked *Asked, heard map[string]bool) map[string]string {
-	return a.unreached(asked, "authority", func(carrier string) bool { return heard[carrier] })
-}
-
 // maxFollowed is the maximum number of DNS changes whose progress FollowDnsChanges requests from the DNS
 // servers in one call.
 const maxFollowed = 32
@@ -251,7 +212,7 @@ const maxFollowed = 32
 func (a *server) FollowDnsChanges(ctx context.Context, req *adminv1.FollowDnsChangesRequest) (*adminv1.FollowDnsChangesResponse, error) {
 	tenant := a.tenantOf(ctx)
 	list, spent, err := a.listChanges(ctx, &adminv1.ListDnsChangesRequest{Subject: req.GetSubject(), Index: req.GetIndex()})
-	if tenant != "" && isNotFound(err) {
+	if tenant != "" && lookup.IsNotFound(err) {
 		// The error would reveal which names exist in other accounts.
 		return &adminv1.FollowDnsChangesResponse{}, nil
 	}
@@ -296,7 +257,7 @@ func (a *server) FollowDnsChanges(ctx context.Context, req *adminv1.FollowDnsCha
 		}
 	}
 	if tenant == "" {
-		answer.Unreached = a.unreachedServers(asked, heard)
+		answer.Unreached = ask.UnreachedServers(a.cfg.Cluster.StaleView(), asked, heard)
 	}
 	slices.SortFunc(answer.Servers, func(a, b *adminv1.NameServerProgress) int { return cmp.Compare(a.GetId(), b.GetId()) })
 	return answer, nil

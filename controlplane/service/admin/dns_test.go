@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/posternhq/postern/controlplane/ask"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dnsprop/propagation"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -77,11 +78,11 @@ func TestExplainName(t *testing.T) {
 		return &syncv1.Answer{Message: &syncv1.Answer_Explanation{Explanation: e}}
 	}
 	explain := func(replies ...*clusterv1.Reply) (*adminv1.ExplainNameResponse, error) {
-		admin := l.asked(func(domain syncv1.Domain, q *syncv1.Query) *Asked {
+		admin := l.asked(func(domain syncv1.Domain, q *syncv1.Query) *ask.Asked {
 			if domain != syncv1.Domain_DOMAIN_DNS || q.GetName().GetName() != "a.b" || q.GetName().GetPlace() != "ns7" {
 				t.Errorf("asked %v %v", domain, q)
 			}
-			return &Asked{Replies: replies}
+			return &ask.Asked{Replies: replies}
 		})
 		return admin.ExplainName(t.Context(), &adminv1.ExplainNameRequest{Question: &dnsv1.Question{Name: "a.b", Place: "ns7"}})
 	}
@@ -122,12 +123,12 @@ func TestFollowDnsChanges(t *testing.T) {
 		c.Records = []*statev1.RecordChange{{Name: fmt.Sprintf("a%d.execute-api.us-west-2.amazonaws.com.", i), Type: "A"}}
 		l.Cluster.Put(t, &statev1.Record{Key: state.Key{Type: statev1.Type_TYPE_DNS_CHANGE, ID: id}.Proto(), Value: &statev1.Record_DnsChange{DnsChange: c}})
 	}
-	admin := l.asked(func(domain syncv1.Domain, q *syncv1.Query) *Asked {
+	admin := l.asked(func(domain syncv1.Domain, q *syncv1.Query) *ask.Asked {
 		ids := q.GetProgress().GetChanges()
 		if domain != syncv1.Domain_DOMAIN_DNS || len(ids) != maxFollowed || ids[0] != "C000" || ids[1] != fmt.Sprintf("C%03d", many-1) || ids[2] != fmt.Sprintf("C%03d", many-2) {
 			t.Errorf("asked %v about %v", domain, ids)
 		}
-		return &Asked{Replies: []*clusterv1.Reply{{Carrier: "dns1", Answer: &syncv1.Answer{Message: &syncv1.Answer_Progress{Progress: &dnsv1.Progress{Now: 7}}}}, {Carrier: "dns2", Unanswered: "no"}}}
+		return &ask.Asked{Replies: []*clusterv1.Reply{{Carrier: "dns1", Answer: &syncv1.Answer{Message: &syncv1.Answer_Progress{Progress: &dnsv1.Progress{Now: 7}}}}, {Carrier: "dns2", Unanswered: "no"}}}
 	})
 	answer := ok(admin.FollowDnsChanges(l.Ctx(), &adminv1.FollowDnsChangesRequest{}))
 	if len(answer.GetChanges()) != many || len(answer.GetServers()) != 1 || answer.GetServers()[0].GetProgress().GetNow() != 7 || answer.GetUnreached()["dns2"] != "no" {
@@ -144,7 +145,7 @@ func TestAdvanceIsFollowed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t)
 		asked, behind := 0, 3
-		server := l.asked(func(domain syncv1.Domain, q *syncv1.Query) *Asked {
+		server := l.asked(func(domain syncv1.Domain, q *syncv1.Query) *ask.Asked {
 			if domain != syncv1.Domain_DOMAIN_DNS || q.GetProgress() == nil {
 				t.Errorf("asked %v: %v", domain, q)
 			}
@@ -155,7 +156,7 @@ func TestAdvanceIsFollowed(t *testing.T) {
 			reply := func(index uint64) *clusterv1.Reply {
 				return &clusterv1.Reply{Answer: &syncv1.Answer{Message: &syncv1.Answer_Progress{Progress: &dnsv1.Progress{Index: index}}}}
 			}
-			return &Asked{Replies: []*clusterv1.Reply{reply(l.View().Index()), reply(index), {}}}
+			return &ask.Asked{Replies: []*clusterv1.Reply{reply(l.View().Index()), reply(index), {}}}
 		})
 		ok(server.AdvanceDns(l.Ctx(), &adminv1.AdvanceDnsRequest{DurationMs: 1000}))
 		if asked != behind+1 {

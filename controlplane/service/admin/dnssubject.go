@@ -1,11 +1,11 @@
 package admin
 
 import (
-	"errors"
 	"slices"
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/lookup"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -19,7 +19,7 @@ func (a *server) resolveSubject(v *state.View, c service.Caller, subject string)
 	if subject == "" {
 		return "", nil
 	}
-	name := canonical(subject)
+	name := lookup.CanonicalName(subject)
 	hasName := func(r *statev1.RecordChange) bool { return r.GetName() == name }
 	partOfName := false
 	for r := range v.All(statev1.Type_TYPE_DNS_CHANGE) {
@@ -30,20 +30,15 @@ func (a *server) resolveSubject(v *state.View, c service.Caller, subject string)
 		}
 		partOfName = partOfName || concerns(change, subject)
 	}
-	api, err := a.findAPI(v, c, subject)
+	api, err := a.scope(v, c).API(subject)
 	switch {
 	case err == nil:
 		return api.GetKey().GetId(), nil
-	case !isNotFound(err):
+	case !lookup.IsNotFound(err):
 		return "", err
 	case partOfName, strings.Contains(subject, "."), v.Find(statev1.Type_TYPE_VPC_ENDPOINT, "", subject) != nil:
 		return subject, nil
 	}
 	return "", apierr.NotFound("%q is not the id or name of an API, the id of an endpoint or a change, or part of a "+
 		"DNS name that has changed; `postern api list` lists the APIs", subject)
-}
-
-func isNotFound(err error) bool {
-	e, ok := errors.AsType[*apierr.Error](err)
-	return ok && e.Kind == apierr.KindNotFound
 }

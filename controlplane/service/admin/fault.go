@@ -3,15 +3,14 @@ package admin
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/lookup"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/dnschange"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dnsprop/propagation"
-	"github.com/posternhq/postern/dnsprop/rdata"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -37,7 +36,7 @@ func (a *server) SetDnsFault(ctx context.Context, req *adminv1.SetDnsFaultReques
 		return a.setOutage(ctx, req)
 	}
 	f := &statev1.DnsFault{
-		Kind: req.GetKind(), Name: canonical(req.GetName()), Zone: canonical(req.GetZone()), Place: req.GetPlace(),
+		Kind: req.GetKind(), Name: lookup.CanonicalName(req.GetName()), Zone: lookup.CanonicalName(req.GetZone()), Place: req.GetPlace(),
 		Lag: int64(time.Duration(req.GetLagMs()) * time.Millisecond),
 	}
 	if err := propagation.CheckFault(f); err != nil {
@@ -150,18 +149,6 @@ func forget(txn *statev1.Txn, r *statev1.Record) {
 }
 
 func faultKey(id string) state.Key { return state.Key{Type: statev1.Type_TYPE_DNS_FAULT, ID: id} }
-
-// canonical converts a DNS name to the form stored in zones: lower case, with a trailing dot, and without
-// Route 53's escape sequences. It returns "" for "".
-func canonical(name string) string {
-	if name == "" {
-		return ""
-	}
-	if owner, err := rdata.Owner(name); err == nil {
-		return owner
-	}
-	return strings.ToLower(strings.TrimSuffix(name, ".")) + "."
-}
 
 func (a *server) faultsInForce(v *state.View) []*adminv1.DnsFault {
 	out := outagesInForce(v, a.cfg.Now())

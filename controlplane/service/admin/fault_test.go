@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/posternhq/postern/controlplane/lookup"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -47,7 +48,7 @@ func TestDNSFaults(t *testing.T) {
 	if f := set.GetFault(); f.GetId() != "dns-lag:.execute-api.us-west-2.amazonaws.com.@ns3" || f.GetLagMs() != 5000 || f.GetEndsAtUnixNano() != 0 || set.GetIndex() != l.View().Index() {
 		t.Errorf("set %v", set)
 	}
-	if got := canonical(`0\05726.2.0.192.in-addr.ARPA`); got != "0/26.2.0.192.in-addr.arpa." {
+	if got := lookup.CanonicalName(`0\05726.2.0.192.in-addr.ARPA`); got != "0/26.2.0.192.in-addr.arpa." {
 		t.Errorf("a name as Route 53 shows it became %s", got)
 	}
 	again := ok(l.SetDnsFault(l.Ctx(), &adminv1.SetDnsFaultRequest{Kind: "dns-lag", Zone: "execute-api.us-west-2.amazonaws.com.", Place: "ns3", LagMs: 7000}))

@@ -121,7 +121,7 @@ func (a *server) CheckFlows(ctx context.Context, req *adminv1.CheckFlowsRequest)
 func (a *server) mayCarry(ctx context.Context, v *state.View, f *adminv1.Flow) bool {
 	return !slices.ContainsFunc(append([]string{f.GetVpc()}, f.GetRoutes()...), func(id string) bool {
 		vpc := v.Find(statev1.Type_TYPE_VPC, "", id)
-		return vpc != nil && !a.mayUse(service.CallerOf(ctx), vpc)
+		return vpc != nil && !a.scope(v, service.CallerOf(ctx)).MayUse(vpc)
 	})
 }
 

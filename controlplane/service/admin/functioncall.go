@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 
 	"github.com/posternhq/postern/controlplane/apierr"
@@ -24,10 +25,10 @@ func (a *server) RouteFunctionCall(ctx context.Context, req *adminv1.RouteFuncti
 	function := execution.ByARN(v, req.GetFunction())
 	interfaces := interfacesOf(v, function)
 	i := slices.IndexFunc(interfaces, func(at reach.Interface) bool { return at.Subnet() == req.GetSubnet() })
-	if i < 0 || !a.mayUse(service.CallerOf(ctx), function) {
+	if i < 0 || !a.scope(v, service.CallerOf(ctx)).MayUse(function) {
 		return nil, apierr.NotFound("The function %.200s has no network interface in %.40s", req.GetFunction(), req.GetSubnet())
 	}
-	if address, ok := parseAddress(req.GetHost()); ok && reach.InConnectedVPC(v, interfaces[i], address) {
+	if address, err := netip.ParseAddr(req.GetHost()); err == nil && reach.InConnectedVPC(v, interfaces[i], address) {
 		// A VPC can have a public range. The destination checks such a connection.
 		return &adminv1.RouteFunctionCallResponse{}, nil
 	}

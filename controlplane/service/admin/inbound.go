@@ -3,6 +3,7 @@ package admin
 import (
 	"slices"
 
+	"github.com/posternhq/postern/controlplane/lookup"
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/state"
 )
@@ -22,8 +23,8 @@ func inboundResolvers(v *state.View, hasRoute func(to reach.Interface) bool) map
 	return addresses
 }
 
-func inboundResolversInVPC(v *state.View, named namedClient) map[string]string {
-	at, found := reach.At(v, named.vpc.GetKey(), named.eni)
+func inboundResolversInVPC(v *state.View, named lookup.Client) map[string]string {
+	at, found := reach.At(v, named.VPC.GetKey(), named.Interface)
 	if !found {
 		return nil
 	}

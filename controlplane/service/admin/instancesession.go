@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 
+	"github.com/posternhq/postern/controlplane/lookup"
 	"github.com/posternhq/postern/controlplane/model/ec2kind"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/iam"
@@ -20,11 +21,11 @@ func (a *server) CreateInstanceSession(
 	}
 	type decision = service.Decision[*adminv1.CreateInstanceSessionResponse]
 	return service.Change(ctx, a.cfg.Config, req, func(v *state.View, c service.Caller) (*decision, error) {
-		instance, err := a.findInstance(v, c, req.GetInstanceId())
+		instance, err := a.scope(v, c).Instance(req.GetInstanceId())
 		if err != nil {
 			return nil, err
 		}
-		if _, err := instanceClient(v, instance); err != nil {
+		if _, err := lookup.InstanceClient(v, instance); err != nil {
 			return nil, err
 		}
 		response, txn, err := iam.InstanceSession(a.cfg.Config, v, instance)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/posternhq/postern/controlplane/lookup"
 	"github.com/posternhq/postern/controlplane/model/label"
 	"github.com/posternhq/postern/controlplane/state"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -38,7 +39,7 @@ func TestLabels(t *testing.T) {
 	for _, listed := range ok(l.ListLabels(l.Ctx(), &adminv1.ListLabelsRequest{})).GetLabels() {
 		labels[listed.GetRegion()+" "+listed.GetId()] = listed.GetLabel()
 	}
-	set := allLabels(l.Cluster.StaleView(), label.TargetGroup)
+	set := lookup.AllLabels(l.Cluster.StaleView(), label.TargetGroup)
 	for _, g := range groups {
 		if got := labels[g.region+" "+g.name]; got != g.want {
 			t.Errorf("the label of %s in %s is %q, want %q", g.name, g.region, got, g.want)

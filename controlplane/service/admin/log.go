@@ -2,14 +2,11 @@ package admin
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/posternhq/postern/controlplane/apierr"
-	"github.com/posternhq/postern/controlplane/model/identity"
-	"github.com/posternhq/postern/controlplane/model/label"
+	"github.com/posternhq/postern/controlplane/lookup"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/pattern"
@@ -34,11 +31,11 @@ func (a *server) ReadLogs(ctx context.Context, req *adminv1.ReadLogsRequest) (*a
 	if err != nil {
 		return nil, err
 	}
-	api, err := a.findAPI(v, service.CallerOf(ctx), q.GetApiId())
+	api, err := a.scope(v, service.CallerOf(ctx)).API(q.GetApiId())
 	if err != nil {
 		return nil, err
 	}
-	stage, err := findStage(v, api, q.GetStage())
+	stage, err := lookup.Stage(v, api, q.GetStage())
 	if err != nil {
 		return nil, err
 	}
@@ -67,76 +64,6 @@ func (a *server) ReadLogs(ctx context.Context, req *adminv1.ReadLogsRequest) (*a
 	}
 	answer.Unreached = a.unreached(asked, "edge", func(carrier string) bool { return answer.Pages[carrier] != nil })
 	return answer, nil
-}
-
-// findAPI looks up an API by ID, or by name if the name is unique.
-func (a *server) findAPI(v *state.View, c service.Caller, name string) (*statev1.Record, error) {
-	// With authentication, an account sees only its own APIs. The operator's account sees all APIs.
-	visible := func(r *statev1.Record) bool {
-		return !a.cfg.Guarded || r.GetKey().GetAccount() == c.Account || c.Account == identity.Operator(v)
-	}
-	if r := v.Find(statev1.Type_TYPE_REST_API, "", name); r != nil && visible(r) {
-		return r, nil
-	}
-	var found []*statev1.Record
-	var names []string
-	for r := range v.All(statev1.Type_TYPE_REST_API) {
-		if !visible(r) {
-			continue
-		}
-		names = append(names, r.GetRestApi().GetName())
-		if own := r.GetRestApi().GetName(); name == own || name == r.GetKey().GetRegion()+"/"+own {
-			found = append(found, r)
-		}
-	}
-	switch len(found) {
-	case 1:
-		return found[0], nil
-	case 0:
-		labelled, err := label.Of(v, label.API, visible).Find(name)
-		if err != nil {
-			return nil, err
-		}
-		if labelled != nil {
-			return labelled.Record, nil
-		}
-		if len(names) == 0 {
-			return nil, apierr.NotFound("there is no API yet")
-		}
-		slices.Sort(names)
-		return nil, apierr.NotFound("there is no API with the id or the name %q. There are %s", name, few(names))
-	}
-	var ids []string
-	for _, r := range found {
-		ids = append(ids, r.GetRestApi().GetId()+" in "+r.GetKey().GetRegion())
-	}
-	return nil, apierr.BadRequest("several APIs have the name %q: use the id of one of them, %s", name, few(ids))
-}
-
-// few formats a list of names for a message. It shows only the first few names, followed by the number of
-// remaining names.
-func few(names []string) string {
-	const shown = 8
-	if names = slices.Compact(names); len(names) > shown {
-		return strings.Join(names[:shown], ", ") + fmt.Sprintf(" and %d more", len(names)-shown)
-	}
-	return strings.Join(names, ", ")
-}
-
-// findStage returns a stage of an API.
-func findStage(v *state.View, api *statev1.Record, name string) (*apigatewayv1.Stage, error) {
-	id := api.GetRestApi().GetId()
-	var names []string
-	for r := range v.List(statev1.Type_TYPE_STAGE, api.GetKey().GetAccount(), api.GetKey().GetRegion(), id+"/") {
-		names = append(names, r.GetStage().GetStageName())
-		if r.GetStage().GetStageName() == name {
-			return r.GetStage(), nil
-		}
-	}
-	if len(names) == 0 {
-		return nil, apierr.NotFound("API %s has no stage: deploy it first", id)
-	}
-	return nil, apierr.NotFound("API %s has no stage %q. It has %s", id, name, few(names))
 }
 
 // checkLogs returns an error if a stage logs nothing.

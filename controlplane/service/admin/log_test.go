@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/posternhq/postern/controlplane/ask"
 	"github.com/posternhq/postern/controlplane/state"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
@@ -17,10 +18,10 @@ func TestReadLogs(t *testing.T) {
 	l := newLab(t)
 	var asked *edgev1.LogQuery
 	var failed []*edgev1.LoggedRequest
-	admin := New(Config{Config: l.Config, Membership: l.node, Places: l.places, Questions: answering(func(_ syncv1.Domain, q *syncv1.Query) *Asked {
+	admin := New(Config{Config: l.Config, Membership: l.node, Places: l.places, Questions: answering(func(_ syncv1.Domain, q *syncv1.Query) *ask.Asked {
 		asked = q.GetLogs()
 		page := &edgev1.LogPage{Next: 7, Requests: failed}
-		return &Asked{Replies: []*clusterv1.Reply{
+		return &ask.Asked{Replies: []*clusterv1.Reply{
 			{Carrier: "edge1", Answer: &syncv1.Answer{Message: &syncv1.Answer_Logs{Logs: page}}},
 			{Carrier: "edge2"}, // an older one
 		}}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/lookup"
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
@@ -25,20 +26,20 @@ func (a *server) describeRealClient(
 	caller := service.CallerOf(ctx)
 	response := &adminv1.EnsureClientResponse{Index: v.Index(), RealNetwork: &adminv1.RealNetwork{EndpointPorts: map[string]uint32{}}}
 	switch {
-	case req.GetVpc() == placeOnPrem:
+	case req.GetVpc() == lookup.OnPrem:
 		return nil, apierr.BadRequest(reason + "onprem cannot be simulated: run the program directly on a machine outside the VPC")
 	case !req.GetLambda() && (req.GetSubnet() != "" || len(req.GetSecurityGroups()) > 0):
 		return nil, apierr.BadRequest(reason + "its subnet and security groups cannot be chosen: leave out --subnet and --security-group")
-	case req.GetVpc() != placeInternet:
-		vpc, err := a.findVPC(v, caller, req.GetVpc())
+	case req.GetVpc() != lookup.Internet:
+		vpc, err := a.scope(v, caller).VPC(req.GetVpc())
 		if err != nil {
-			instance, err := a.findClient(v, caller, req.GetVpc(), "", nil)
+			instance, err := a.scope(v, caller).Client(req.GetVpc(), "", nil)
 			if err != nil {
 				return nil, err
 			}
-			vpc = instance.vpc
-			response.InstanceId = instance.instance
-			response.Address = instance.eni.GetPrivateIpAddress()
+			vpc = instance.VPC
+			response.InstanceId = instance.Instance
+			response.Address = instance.Interface.GetPrivateIpAddress()
 		}
 		response.Vpc = vpc.GetKey().GetId()
 	}
@@ -107,7 +108,7 @@ func (t *trace) realClient() (client, error) {
 	if t.req.GetSubnet() != "" || len(t.req.GetSecurityGroups()) > 0 {
 		return client{}, apierr.BadRequest("A source address determines the subnet and the security groups: leave them out")
 	}
-	vpc, err := t.admin.findVPC(t.view, t.caller, t.req.GetClient())
+	vpc, err := t.scope.VPC(t.req.GetClient())
 	if err != nil {
 		return client{}, err
 	}

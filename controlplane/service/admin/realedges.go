@@ -2,12 +2,12 @@ package admin
 
 import (
 	"fmt"
-	"maps"
 	"net"
 	"net/netip"
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/lookup"
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/service/dnschange"
 	"github.com/posternhq/postern/internal/aws/partition"
@@ -16,51 +16,21 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// edgesByPort maps an --edge-port to the IDs of the edges that use it.
-type edgesByPort map[uint32][]string
-
-// boundPorts returns the ports on which edges bind an endpoint's address. It omits an edge with an endpoint listener
-// for the address, because clients reach that listener through port 443.
-func boundPorts(edges []*statev1.Place, addresses ...dnschange.ZonalAddress) edgesByPort {
-	ports := edgesByPort{}
-	for _, edge := range edges {
-		binds := func(a dnschange.ZonalAddress) bool {
-			return partition.Covers(zonesOfEdge(edge), a.Zone) && !slices.Contains(edge.GetForwardedAddresses(), a.Address)
-		}
-		if port := edge.GetVpcPort(); port != 0 && slices.ContainsFunc(addresses, binds) {
-			ports[port] = append(ports[port], edge.GetId())
-		}
-	}
-	return ports
-}
-
-// hasOtherPort reports whether any edge uses a port other than 443.
-func (e edgesByPort) hasOtherPort() bool { return len(e) > 1 || len(e) == 1 && e[httpsPort] == nil }
-
-// String returns a list such as "443 (edge1, edge2) and 8443 (edge3)".
-func (e edgesByPort) String() string {
-	var parts []string
-	for _, port := range slices.Sorted(maps.Keys(e)) {
-		parts = append(parts, fmt.Sprintf("%d (%s)", port, strings.Join(e[port], ", ")))
-	}
-	return strings.Join(parts, " and ")
-}
-
 // portsOnPath returns the ports that decide whether a connection to an endpoint's address succeeds. A load balancer dials
 // the port of its own edge, so every edge with an availability zone counts for a forwarded connection.
-func portsOnPath(edges []*statev1.Place, at dnschange.ZonalAddress, forwarded bool) edgesByPort {
+func portsOnPath(edges []*statev1.Place, at dnschange.ZonalAddress, forwarded bool) lookup.EdgesByPort {
 	if !forwarded {
-		return boundPorts(edges, at)
+		return lookup.BoundPorts(edges, at)
 	}
 	addresses := []dnschange.ZonalAddress{{Zone: at.Zone}}
 	for _, edge := range edges {
-		for _, zone := range zonesOfEdge(edge) {
+		for _, zone := range lookup.ZonesOfEdge(edge) {
 			if zone != "none" {
 				addresses = append(addresses, dnschange.ZonalAddress{Zone: zone})
 			}
 		}
 	}
-	return boundPorts(edges, addresses...)
+	return lookup.BoundPorts(edges, addresses...)
 }
 
 // addDoubtAboutPort adds an unchecked hop if an edge on the way to an endpoint's real address uses a port other than 443.
@@ -69,7 +39,7 @@ func (t *trace) addDoubtAboutPort(p *adminv1.ConnectionPath, to reach.Interface,
 		return
 	}
 	at := dnschange.ZonalAddress{Address: to.Address().String(), Zone: to.Zone()}
-	if ports := portsOnPath(currentPlaces(t.view, "edge"), at, forwarded); ports.hasOtherPort() {
+	if ports := portsOnPath(lookup.CurrentPlaces(t.view, "edge"), at, forwarded); ports.HasOtherPort() {
 		addUnchecked(p, hopkind.Port, at.Address, "port 443 was not covered, because --edge-port is "+ports.String()+
 			": unless your network forwards port 443, set --edge-port 443")
 	}
@@ -114,8 +84,8 @@ func checkResolverAddresses(resolvers []*statev1.Place) *adminv1.UnservedResourc
 // only a note if all edges agree, because the network may forward port 443. Its names have the form IP:443, and
 // `postern doctor` connects to them.
 func checkEdgePorts(addresses []dnschange.ZonalAddress, edges []*statev1.Place) *adminv1.UnservedResources {
-	ports := boundPorts(edges, addresses...)
-	if !ports.hasOtherPort() {
+	ports := lookup.BoundPorts(edges, addresses...)
+	if !ports.HasOtherPort() {
 		return nil
 	}
 	result := &adminv1.UnservedResources{
@@ -128,7 +98,7 @@ func checkEdgePorts(addresses []dnschange.ZonalAddress, edges []*statev1.Place) 
 		result.Fix = "start all edges with the same --edge-port; the URLs of private APIs use port 443"
 	}
 	for _, a := range addresses {
-		if boundPorts(edges, a).hasOtherPort() {
+		if lookup.BoundPorts(edges, a).HasOtherPort() {
 			result.Names = appendNew(result.Names, net.JoinHostPort(a.Address, "443"))
 		}
 	}

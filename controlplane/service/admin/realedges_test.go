@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/posternhq/postern/controlplane/ask"
 	"github.com/posternhq/postern/controlplane/service/dnschange"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -48,7 +49,7 @@ func TestEdgesOfRealEndpoint(t *testing.T) {
 			if (got == "") != (c.want == "") || !strings.Contains(got, c.want) || note != c.note {
 				t.Errorf("got %q (note: %t), want %q (note: %t)", got, note, c.want, c.note)
 			}
-			admin := l.asked(func(syncv1.Domain, *syncv1.Query) *Asked { return &Asked{} })
+			admin := l.asked(func(syncv1.Domain, *syncv1.Query) *ask.Asked { return &ask.Asked{} })
 			why := ok(admin.ExplainConnection(l.Ctx(), &adminv1.ExplainConnectionRequest{Client: vpc, Target: "10.1.1.4"}))
 			if strings.Contains(why.GetSummary(), "Left unchecked: port") != c.unchecked {
 				t.Errorf("got %q, want an unchecked port: %t", why.GetSummary(), c.unchecked)

@@ -3,6 +3,7 @@ package admin
 import (
 	"testing"
 
+	"github.com/posternhq/postern/controlplane/ask"
 	"github.com/posternhq/postern/internal/requestfeed"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
@@ -15,13 +16,13 @@ func TestReadRequests(t *testing.T) {
 	l := newLab(t)
 	journal := &requestfeed.Journal{}
 	silent := false
-	edges := answering(func(_ syncv1.Domain, q *syncv1.Query) *Asked {
+	edges := answering(func(_ syncv1.Domain, q *syncv1.Query) *ask.Asked {
 		reply := &clusterv1.Reply{Carrier: "edge1"}
 		if !silent {
 			page := journal.Read(q.GetRequests().GetPositions()["edge1"])
 			reply.Answer = &syncv1.Answer{Message: &syncv1.Answer_Requests{Requests: page}}
 		}
-		return &Asked{Replies: []*clusterv1.Reply{reply, reply}}
+		return &ask.Asked{Replies: []*clusterv1.Reply{reply, reply}}
 	})
 	admin := New(Config{Config: l.Config, Membership: l.node, Places: l.places, Questions: edges})
 	var cursor []byte
@@ -62,13 +63,13 @@ func TestReadRequestsOfOtherAccounts(t *testing.T) {
 	cfg.Guarded = true
 	cfg.Keyring = servicetest.Keyring(t)
 	var checked []string
-	edges := answering(func(_ syncv1.Domain, q *syncv1.Query) *Asked {
+	edges := answering(func(_ syncv1.Domain, q *syncv1.Query) *ask.Asked {
 		checked = q.GetRequests().GetCacheCheck().GetStages()
 		page := &edgev1.RequestPage{}
 		for _, stage := range stages {
 			page.Requests = append(page.Requests, &edgev1.RequestCount{Stage: stage, Count: 3})
 		}
-		return &Asked{Replies: []*clusterv1.Reply{{Carrier: "edge1", Answer: &syncv1.Answer{Message: &syncv1.Answer_Requests{Requests: page}}}}}
+		return &ask.Asked{Replies: []*clusterv1.Reply{{Carrier: "edge1", Answer: &syncv1.Answer{Message: &syncv1.Answer_Requests{Requests: page}}}}}
 	})
 	admin := New(Config{Config: cfg, Membership: l.node, Places: l.places, Questions: edges})
 	request := &adminv1.ReadRequestsRequest{VisibleOnly: true, Grouped: true, CacheCheck: &edgev1.CacheCheck{Stages: stages}}

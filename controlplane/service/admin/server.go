@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/posternhq/postern/controlplane/lookup"
 	"github.com/posternhq/postern/controlplane/service"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -21,13 +22,13 @@ type Servers interface {
 func (a *server) KeepServer(ctx context.Context, req *adminv1.KeepServerRequest) (*adminv1.KeepServerResponse, error) {
 	v := a.cfg.Cluster.StaleView()
 	vpc := v.Find(statev1.Type_TYPE_VPC, "", req.GetVpc())
-	if vpc == nil || !a.mayUse(service.CallerOf(ctx), vpc) {
+	if vpc == nil || !a.scope(v, service.CallerOf(ctx)).MayUse(vpc) {
 		return a.cfg.Servers.KeepServer(ctx, req)
 	}
 	resolved := proto.CloneOf(req)
 	var subnetErr, groupErr error
-	resolved.Subnet, subnetErr = subnetID(v, req.GetVpc(), req.GetSubnet())
-	resolved.SecurityGroups, groupErr = groupIDs(v, req.GetVpc(), req.GetSecurityGroups())
+	resolved.Subnet, subnetErr = lookup.SubnetID(v, req.GetVpc(), req.GetSubnet())
+	resolved.SecurityGroups, groupErr = lookup.GroupIDs(v, req.GetVpc(), req.GetSecurityGroups())
 	switch err := cmp.Or(subnetErr, groupErr); {
 	case err == nil:
 		req = resolved
@@ -48,7 +49,7 @@ func (a *server) ListServers(ctx context.Context, req *adminv1.ListServersReques
 		if err != nil {
 			return nil, err
 		}
-		vpc, err := a.findVPC(v, service.CallerOf(ctx), name)
+		vpc, err := a.scope(v, service.CallerOf(ctx)).VPC(name)
 		if err != nil {
 			return nil, err
 		}

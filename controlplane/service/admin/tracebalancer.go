@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/lookup"
 	"github.com/posternhq/postern/controlplane/model/balancing"
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
@@ -37,7 +38,7 @@ func (t *trace) enterBalancer(p *adminv1.ConnectionPath, b *reach.Balancer, node
 			}
 		}
 		t.passInternetGateway(node.VPC())
-		source = netip.MustParseAddr(publicHost)
+		source = netip.MustParseAddr(lookup.PublicHost)
 		hops = b.FromOutside(source, node, port, true).Hops
 	case t.client.inVPC:
 		hops = b.From(t.client.at, node, port).Hops
@@ -60,7 +61,7 @@ func (t *trace) followListener(p *adminv1.ConnectionPath, b *reach.Balancer, nod
 	if stops, err := t.stopAtEdges(p, node.Zone()); stops || err != nil {
 		return err
 	}
-	if !t.admin.mayUse(t.caller, b.Record) {
+	if !t.scope.MayUse(b.Record) {
 		addUnchecked(p, reach.KindTarget, "", "account "+b.Record.GetKey().GetAccount()+" can see the load balancer's rules and targets")
 		return nil
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/lookup"
 	"github.com/posternhq/postern/controlplane/model/identity"
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/service/iam"
@@ -32,23 +33,23 @@ type client struct {
 
 // findClients returns the client that the request names. A function is one client for each of its subnets.
 func (t *trace) findClients() ([]client, error) {
-	if len(t.req.GetRoutes()) > 0 && t.req.GetClient() != placeOnPrem {
-		return nil, apierr.BadRequest("Only the client %s can be given routes", placeOnPrem)
+	if len(t.req.GetRoutes()) > 0 && t.req.GetClient() != lookup.OnPrem {
+		return nil, apierr.BadRequest("Only the client %s can be given routes", lookup.OnPrem)
 	}
 	if t.req.GetSourceAddress() != "" {
 		c, err := t.realClient()
 		return []client{c}, err
 	}
 	switch t.req.GetClient() {
-	case placeInternet:
-		return []client{{address: netip.MustParseAddr(publicHost)}}, nil
-	case placeOnPrem:
+	case lookup.Internet:
+		return []client{{address: netip.MustParseAddr(lookup.PublicHost)}}, nil
+	case lookup.OnPrem:
 		c, err := t.onPremClient()
 		return []client{c}, err
 	}
 	c, err := t.vpcClient()
-	if isNotFound(err) {
-		function, err := t.admin.functionNamed(t.view, t.caller, t.req.GetClient())
+	if lookup.IsNotFound(err) {
+		function, err := t.scope.Function(t.req.GetClient())
 		if err != nil {
 			return nil, err
 		}
@@ -63,20 +64,20 @@ func (t *trace) findClients() ([]client, error) {
 func (t *trace) vpcClient() (client, error) {
 	name := t.req.GetClient()
 	if strings.HasPrefix(name, "eni-") {
-		at, err := t.admin.interfaceEnd(t.view, t.caller, name)
+		at, err := t.interfaceEnd(name)
 		return client{address: at.Address(), at: at, inVPC: true}, err
 	}
-	named, err := t.admin.findClient(t.view, t.caller, name, t.req.GetSubnet(), t.req.GetSecurityGroups())
+	named, err := t.scope.Client(name, t.req.GetSubnet(), t.req.GetSecurityGroups())
 	if err != nil {
 		return client{}, err
 	}
-	at, ok := reach.At(t.view, named.vpc.GetKey(), named.eni)
+	at, ok := reach.At(t.view, named.VPC.GetKey(), named.Interface)
 	if !ok {
 		return client{}, noInterface(name)
 	}
 	c := client{address: at.Address(), at: at, inVPC: true}
-	if named.instance != "" {
-		c.role = iam.InstanceRoleARN(t.view, t.view.Find(statev1.Type_TYPE_INSTANCE, "", named.instance))
+	if named.Instance != "" {
+		c.role = iam.InstanceRoleARN(t.view, t.view.Find(statev1.Type_TYPE_INSTANCE, "", named.Instance))
 	}
 	return c, nil
 }
@@ -86,7 +87,7 @@ func (t *trace) vpcClient() (client, error) {
 func (t *trace) onPremClient() (client, error) {
 	c := client{onPremises: true}
 	for _, name := range t.req.GetRoutes() {
-		r, err := t.admin.findVPC(t.view, t.caller, name)
+		r, err := t.scope.VPC(name)
 		if err != nil {
 			return c, err
 		}
@@ -95,15 +96,15 @@ func (t *trace) onPremClient() (client, error) {
 	slices.Sort(c.routes)
 	c.routes = slices.Compact(c.routes)
 	taken := map[string]bool{}
-	for r := range t.view.FindPrefix(statev1.Type_TYPE_NETWORK_INTERFACE, "", placeOnPrem+"/") {
+	for r := range t.view.FindPrefix(statev1.Type_TYPE_NETWORK_INTERFACE, "", lookup.OnPrem+"/") {
 		eni := r.GetNetworkInterface()
 		taken[eni.GetPrivateIpAddress()] = true
-		if t.admin.mayUse(t.caller, r) && tagValue(eni.GetTags(), tagRoutes) == strings.Join(c.routes, ",") {
+		if t.scope.MayUse(r) && lookup.RoutesOf(eni) == strings.Join(c.routes, ",") {
 			c.address, _ = parseAddress(eni.GetPrivateIpAddress())
 			return c, nil
 		}
 	}
-	c.address, _ = firstFree(onPremNetwork, taken)
+	c.address, _ = lookup.FirstFree(lookup.OnPremNetwork, taken)
 	return c, nil
 }
 
@@ -147,15 +148,15 @@ func (c client) path(v *state.View, to reach.Interface, port int32) []reach.Hop 
 	case !c.onPremises:
 		return []reach.Hop{{Kind: reach.KindRoute, Detail: to.Address().String() + " is a private address, which the internet cannot reach"}}
 	case !c.hasRoute(v, to):
-		return []reach.Hop{{Kind: reach.KindRoute, Subject: placeOnPrem, Detail: "has no route to " + vpc + ": add --route " + vpc}}
+		return []reach.Hop{{Kind: reach.KindRoute, Subject: lookup.OnPrem, Detail: "has no route to " + vpc + ": add --route " + vpc}}
 	}
-	routed := reach.Hop{Kind: reach.KindRoute, Subject: placeOnPrem, Passes: true, Detail: "has a route to " + vpc}
+	routed := reach.Hop{Kind: reach.KindRoute, Subject: lookup.OnPrem, Passes: true, Detail: "has a route to " + vpc}
 	return append([]reach.Hop{routed}, reach.FromOutside(v, c.address, to, port)...)
 }
 
 // signer returns the identity of a role or user, given by name or ARN, in the form that edges evaluate.
 func (t *trace) signer(name string) (*edgev1.AccessKey, error) {
-	account, roleName, userName := t.caller.Account, name, name
+	account, roleName, userName := t.scope.Caller.Account, name, name
 	if strings.HasPrefix(name, "arn:") {
 		var isRole bool
 		userName = ""
@@ -166,11 +167,11 @@ func (t *trace) signer(name string) (*edgev1.AccessKey, error) {
 	}
 	holder := &identity.Holder{Account: account}
 	key := &edgev1.AccessKey{Account: account}
-	if role, r := identity.Role(t.view, account, roleName); role != nil && t.admin.mayUse(t.caller, r) {
+	if role, r := identity.Role(t.view, account, roleName); role != nil && t.scope.MayUse(r) {
 		holder.Role = role
 		holder.Session = &statev1.Session{Name: "why"}
 		key.PrincipalId = role.GetId()
-	} else if user, r := identity.User(t.view, account, userName); user != nil && t.admin.mayUse(t.caller, r) {
+	} else if user, r := identity.User(t.view, account, userName); user != nil && t.scope.MayUse(r) {
 		holder.User = user
 		key.PrincipalId = user.GetId()
 	} else {

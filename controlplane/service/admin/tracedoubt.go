@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/lookup"
 	"github.com/posternhq/postern/controlplane/model/execution"
 	"github.com/posternhq/postern/controlplane/model/leniency"
 	"github.com/posternhq/postern/controlplane/model/mark"
@@ -25,7 +26,7 @@ import (
 // trace, and visible to the caller.
 func (t *trace) pass(r *statev1.Record) bool {
 	key := state.KeyOf(r.GetKey())
-	if r == nil || t.passed[key] != nil || !t.admin.mayUse(t.caller, r) {
+	if r == nil || t.passed[key] != nil || !t.scope.MayUse(r) {
 		return false
 	}
 	t.passed[key] = r
@@ -51,7 +52,7 @@ func (t *trace) passDryRun(run *dryRun) {
 	decision := run.result.GetDecision()
 	t.pass(t.view.Find(statev1.Type_TYPE_VPC_ENDPOINT, "", run.probe.GetEndpoint()))
 	api := t.view.Find(statev1.Type_TYPE_REST_API, "", decision.GetApiId())
-	if api == nil || !t.admin.mayUse(t.caller, api) {
+	if api == nil || !t.scope.MayUse(api) {
 		return
 	}
 	k := api.GetKey()
@@ -104,7 +105,7 @@ func (t *trace) passLink(link *dnsv1.Link) {
 
 // passRecords notes the A and CNAME records of a name, with their health checks and their targets in the same zone.
 func (t *trace) passRecords(zone *statev1.Key, name string) {
-	labels := rdata.Labels(canonical(name))
+	labels := rdata.Labels(lookup.CanonicalName(name))
 	slices.Reverse(labels)
 	for r := range t.view.List(statev1.Type_TYPE_RRSET, zone.GetAccount(), "", zone.GetId()+" "+strings.Join(labels, ".")+". ") {
 		set := r.GetRrset()

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/prototext"
 
+	"github.com/posternhq/postern/controlplane/ask"
 	"github.com/posternhq/postern/controlplane/model/leniency"
 	"github.com/posternhq/postern/controlplane/model/mark"
 	"github.com/posternhq/postern/controlplane/state"
@@ -49,11 +50,11 @@ func TestDoubtAboutAlarmBehindAName(t *testing.T) {
 		}
 		explanation := &dnsv1.Explanation{Places: []*dnsv1.PlaceAnswer{{Outcomes: []*dnsv1.Outcome{outcome}}}}
 		reply := &clusterv1.Reply{Carrier: "dns1", Answer: &syncv1.Answer{Message: &syncv1.Answer_Explanation{Explanation: explanation}}}
-		server := l.asked(func(_ syncv1.Domain, q *syncv1.Query) *Asked {
+		server := l.asked(func(_ syncv1.Domain, q *syncv1.Query) *ask.Asked {
 			if q.GetProbe() != nil {
-				return &Asked{}
+				return &ask.Asked{}
 			}
-			return &Asked{Replies: []*clusterv1.Reply{reply}}
+			return &ask.Asked{Replies: []*clusterv1.Reply{reply}}
 		})
 		return ok(server.ExplainConnection(l.Ctx(), &adminv1.ExplainConnectionRequest{Client: vpc, Target: host}))
 	}
@@ -74,7 +75,7 @@ func TestDoubtAboutFirewallThatAStackLeftOut(t *testing.T) {
 	l := newLab(t)
 	vpc := l.VPCWithDNS("10.1.0.0/16")
 	endpoint := l.Endpoint(vpc, l.Subnet(vpc, "10.1.0.0/24", "us-west-2a").GetSubnetId()).GetVpcEndpointId()
-	server := l.asked(func(syncv1.Domain, *syncv1.Query) *Asked { return &Asked{} })
+	server := l.asked(func(syncv1.Domain, *syncv1.Query) *ask.Asked { return &ask.Asked{} })
 	for _, test := range []struct {
 		kind, vpc  string
 		wantDoubts int

@@ -8,6 +8,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/posternhq/postern/controlplane/ask"
+	"github.com/posternhq/postern/controlplane/lookup"
 	"github.com/posternhq/postern/internal/vpc/olderhop"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
@@ -193,7 +195,7 @@ func (t *trace) askEdges(probe *edgev1.Probe) ([]*edgev1.ProbeResult, error) {
 }
 
 // probeResults returns one result for each edge that has answered, and the version that each of these edges serves.
-func probeResults(asked *Asked) (results []*edgev1.ProbeResult, versions map[string]uint64) {
+func probeResults(asked *ask.Asked) (results []*edgev1.ProbeResult, versions map[string]uint64) {
 	versions = map[string]uint64{}
 	for _, reply := range asked.Replies {
 		result := reply.GetAnswer().GetProbe()
@@ -210,9 +212,9 @@ func probeResults(asked *Asked) (results []*edgev1.ProbeResult, versions map[str
 	return results, versions
 }
 
-func (t *trace) noteUnasked(asked *Asked, versions map[string]uint64) {
+func (t *trace) noteUnasked(asked *ask.Asked, versions map[string]uint64) {
 	// A node that is down hides no edge: each registered edge either has answered or is listed by its own name.
-	unasked := t.admin.unreached(&Asked{Replies: asked.Replies}, "edge", func(edge string) bool {
+	unasked := ask.Unreached(t.view, &ask.Asked{Replies: asked.Replies}, "edge", func(edge string) bool {
 		_, answered := versions[edge]
 		return answered
 	})
@@ -234,6 +236,6 @@ func (t *trace) surveyEdges() error {
 	if !t.edges.needed || len(t.edges.results) > 0 {
 		return nil
 	}
-	_, err := t.askEdges(&edgev1.Probe{Source: publicHost, Method: "GET", Uri: "/"})
+	_, err := t.askEdges(&edgev1.Probe{Source: lookup.PublicHost, Method: "GET", Uri: "/"})
 	return err
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/posternhq/postern/controlplane/ask"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
@@ -41,7 +42,7 @@ func TestVerdictCoversEveryEdge(t *testing.T) {
 		{"all are silent", nil, adminv1.Verdict_VERDICT_UNKNOWN},
 	} {
 		t.Run(row.name, func(t *testing.T) {
-			admin := l.asked(func(syncv1.Domain, *syncv1.Query) *Asked { return &Asked{Replies: row.replies} })
+			admin := l.asked(func(syncv1.Domain, *syncv1.Query) *ask.Asked { return &ask.Asked{Replies: row.replies} })
 			got := ok(admin.ExplainConnection(l.Ctx(), &adminv1.ExplainConnectionRequest{Client: vpc, Target: "https://10.1.0.4/prod/pets"}))
 			if got.GetVerdict() != row.want {
 				t.Errorf("got the verdict %v (%s), want %v", got.GetVerdict(), got.GetSummary(), row.want)

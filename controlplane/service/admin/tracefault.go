@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/ask"
+	"github.com/posternhq/postern/controlplane/lookup"
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/aws/partition"
@@ -22,17 +24,6 @@ import (
 // faultsByProcess holds the faults that a request can meet, by the process that may handle the request. A process
 // without faults has an empty entry.
 type faultsByProcess map[string][]fault.Fault
-
-// parseFaults returns the harmful faults that match. It skips the faults of a later release, which it cannot read.
-func parseFaults(texts []string, matches func(fault.Fault) bool) []fault.Fault {
-	var faults []fault.Fault
-	for _, text := range texts {
-		if f, err := fault.Parse(text); err == nil && f.Harm() != fault.Harmless && matches(f) {
-			faults = append(faults, f)
-		}
-	}
-	return faults
-}
 
 // harms returns the harm at the process that is the least affected, and at the process that is the most affected.
 func (all faultsByProcess) harms() (least, worst fault.Harm) {
@@ -95,17 +86,17 @@ func (all faultsByProcess) addTo(p *adminv1.ConnectionPath) (stops bool) {
 // edges that have not answered.
 func (t *trace) edgeFaults(zone string, matches func(edge string, f fault.Fault) bool) faultsByProcess {
 	all := faultsByProcess{}
-	for _, edge := range currentPlaces(t.view, "edge") {
+	for _, edge := range lookup.CurrentPlaces(t.view, "edge") {
 		texts, answered := t.edges.faults[edge.GetId()]
 		if answered && servesZone(edge, zone) {
-			all[edge.GetId()] = parseFaults(texts, func(f fault.Fault) bool { return matches(edge.GetId(), f) })
+			all[edge.GetId()] = ask.HarmfulFaults(texts, func(f fault.Fault) bool { return matches(edge.GetId(), f) })
 		}
 	}
 	return all
 }
 
 func servesZone(edge *statev1.Place, zone string) bool {
-	return zone == "" || partition.Covers(zonesOfEdge(edge), zone)
+	return zone == "" || partition.Covers(lookup.ZonesOfEdge(edge), zone)
 }
 
 // stopAtEdges adds to p the faults of the edges that accept a connection in a zone. It reports whether p ends there.
@@ -166,7 +157,7 @@ func socketAddress(leg reach.Leg) string {
 func lookupFaultHop(explained *adminv1.ExplainNameResponse) *adminv1.Hop {
 	all := faultsByProcess{}
 	for _, server := range explained.GetServers() {
-		all[server.GetId()] = parseFaults(server.GetLinkFaults(), func(fault.Fault) bool { return true })
+		all[server.GetId()] = ask.HarmfulFaults(server.GetLinkFaults(), func(fault.Fault) bool { return true })
 	}
 	least, worst := all.harms()
 	switch {
@@ -176,12 +167,4 @@ func lookupFaultHop(explained *adminv1.ExplainNameResponse) *adminv1.Hop {
 		return all.hop(fault.MayFail)
 	}
 	return all.hop(max(least, fault.MayFail))
-}
-
-// linkFaultsOf returns those of a DNS server's faults that affect its clients.
-func linkFaultsOf(server string, texts []string) (affecting []string) {
-	for _, f := range parseFaults(texts, func(f fault.Fault) bool { return f.AffectsClientsOf(server) }) {
-		affecting = append(affecting, f.String())
-	}
-	return affecting
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/posternhq/postern/controlplane/ask"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
@@ -29,8 +30,8 @@ func TestFaultsOfEdgesAreHops(t *testing.T) {
 		{"clock edge1 jump +1h", url, "Reached, as far as it was checked. Left unchecked: fault."},
 		{"disk edge1 full", url, "Reached. Every hop was checked."},
 	} {
-		admin := l.asked(func(syncv1.Domain, *syncv1.Query) *Asked {
-			asked := &Asked{}
+		admin := l.asked(func(syncv1.Domain, *syncv1.Query) *ask.Asked {
+			asked := &ask.Asked{}
 			for edge := range zones {
 				result := &edgev1.ProbeResult{
 					CertificateMatches: true,

@@ -41,7 +41,7 @@ func (t *trace) followBackend(p *adminv1.ConnectionPath, run *dryRun) error {
 			addHops(p, reach.Hop{Kind: hopkind.Response, Reason: hopv1.Reason_REASON_ERROR_STATUS, Detail: detail})
 		}
 		return nil
-	case api == nil || !t.admin.mayUse(t.caller, api):
+	case api == nil || !t.scope.MayUse(api):
 		addUnchecked(p, hopkind.Server, "", "only the API's account can follow the request further")
 		return nil
 	case t.stopAtCall(p, "", t.calledAddress(backend)):
@@ -244,7 +244,7 @@ func (t *trace) failingAuthorizers(results []*edgev1.ProbeResult) map[string]str
 	for _, r := range results {
 		arn := r.GetAuthorizerFunctionArn()
 		api := t.view.Find(statev1.Type_TYPE_REST_API, "", r.GetDecision().GetApiId())
-		if arn == "" || api == nil || !t.admin.mayUse(t.caller, api) {
+		if arn == "" || api == nil || !t.scope.MayUse(api) {
 			continue
 		}
 		if hop, unchecked := t.checkFunction(api.GetKey(), arn); unchecked == "" && !hop.Passes {
@@ -268,7 +268,7 @@ func (t *trace) checkFunction(api *statev1.Key, arn string) (hop reach.Hop, unch
 		key.Account = parts[4]
 	}
 	root := t.view.Get(key)
-	if key.Account != api.GetAccount() && (root == nil || !t.admin.mayUse(t.caller, root)) {
+	if key.Account != api.GetAccount() && (root == nil || !t.scope.MayUse(root)) {
 		return hop, "is a function of account " + key.Account
 	}
 	version := execution.Version(t.view, root, qualifier)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/ask"
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/internal/aws/servicehost"
 	"github.com/posternhq/postern/internal/display/dnswords"
@@ -44,7 +45,7 @@ func (t *trace) addDoubtAboutDHCP() {
 func (t *trace) followAnswers() error {
 	question := &dnsv1.Question{Name: t.target.host, Type: "A", Place: t.client.resolver(), FollowRules: true, AllDraws: true}
 	question.Routing = t.survey != nil
-	explained, err := t.admin.explainName(t.ctx, question)
+	explained, err := ask.ExplainName(t.ctx, t.admin.cfg.Questions, t.view, question)
 	if err != nil {
 		return err
 	}
@@ -79,7 +80,7 @@ func (t *trace) followExplanation(explained *adminv1.ExplainNameResponse) error 
 		return err
 	}
 	if unreached := explained.GetUnreached(); len(unreached) > 0 {
-		t.addDoubtAboutName("these DNS servers could not be asked, and may give another answer: " + listed(unreached))
+		t.addDoubtAboutName("these DNS servers could not be asked, and may give another answer: " + ask.Listed(unreached))
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/posternhq/postern/controlplane/ask"
 	"github.com/posternhq/postern/controlplane/state"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
@@ -49,9 +50,9 @@ func TestExplainWayToAPI(t *testing.T) {
 			[]string{"true ingress rules", "false name " + private + "-" + endpoint + domain + " does not resolve (NXDOMAIN). The endpoint " + endpoint + " is not associated"}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
-			admin := l.asked(func(_ syncv1.Domain, q *syncv1.Query) *Asked {
+			admin := l.asked(func(_ syncv1.Domain, q *syncv1.Query) *ask.Asked {
 				if q.GetProbe() != nil {
-					return &Asked{}
+					return &ask.Asked{}
 				}
 				if got := q.GetName(); got.GetName() != row.asked || got.GetPlace() != vpc+"/us-west-2a" {
 					t.Errorf("asked %v", got)
@@ -61,7 +62,7 @@ func TestExplainWayToAPI(t *testing.T) {
 					place.Outcomes = append(place.Outcomes, &dnsv1.Outcome{Result: r})
 				}
 				explanation := &dnsv1.Explanation{Places: []*dnsv1.PlaceAnswer{place}}
-				return &Asked{Replies: []*clusterv1.Reply{{Carrier: "dns1", Answer: &syncv1.Answer{Message: &syncv1.Answer_Explanation{Explanation: explanation}}}}}
+				return &ask.Asked{Replies: []*clusterv1.Reply{{Carrier: "dns1", Answer: &syncv1.Answer{Message: &syncv1.Answer_Explanation{Explanation: explanation}}}}}
 			})
 			paths := ok(admin.ExplainConnection(l.Ctx(), &adminv1.ExplainConnectionRequest{Client: vpc, Target: row.target})).GetPaths()
 			if len(paths) != len(row.want) {
@@ -80,9 +81,9 @@ func TestExplainWayToAPI(t *testing.T) {
 	if got := answer.GetCapturedApis(); len(got) != 1 || got[0] != public {
 		t.Errorf("the endpoint captures %q", got)
 	}
-	forwards := l.asked(func(syncv1.Domain, *syncv1.Query) *Asked {
+	forwards := l.asked(func(syncv1.Domain, *syncv1.Query) *ask.Asked {
 		explanation := &dnsv1.Explanation{Places: []*dnsv1.PlaceAnswer{{Outcomes: []*dnsv1.Outcome{{}}}}}
-		return &Asked{Replies: []*clusterv1.Reply{{Carrier: "dns1", Answer: &syncv1.Answer{Message: &syncv1.Answer_Explanation{Explanation: explanation}}}}}
+		return &ask.Asked{Replies: []*clusterv1.Reply{{Carrier: "dns1", Answer: &syncv1.Answer{Message: &syncv1.Answer_Explanation{Explanation: explanation}}}}}
 	})
 	answer = ok(forwards.ExplainConnection(l.Ctx(), &adminv1.ExplainConnectionRequest{Client: vpc, Target: private}))
 	if answer.GetVerdict() != adminv1.Verdict_VERDICT_UNCHECKED || !strings.Contains(answer.GetSummary(), "unchecked: name") {
@@ -95,11 +96,11 @@ func (l *lab) resolvingTo(address string) adminv1.AdminServer {
 	result := &dnsv1.Result{Rcode: "NOERROR", Records: []string{"shop.example.com. 60 IN A " + address}}
 	explanation := &dnsv1.Explanation{Places: []*dnsv1.PlaceAnswer{{Outcomes: []*dnsv1.Outcome{{Result: result}}}}}
 	answer := &syncv1.Answer{Message: &syncv1.Answer_Explanation{Explanation: explanation}}
-	return l.asked(func(_ syncv1.Domain, q *syncv1.Query) *Asked {
+	return l.asked(func(_ syncv1.Domain, q *syncv1.Query) *ask.Asked {
 		if q.GetProbe() != nil {
-			return &Asked{}
+			return &ask.Asked{}
 		}
-		return &Asked{Replies: []*clusterv1.Reply{{Carrier: "dns1", Answer: answer}}}
+		return &ask.Asked{Replies: []*clusterv1.Reply{{Carrier: "dns1", Answer: answer}}}
 	})
 }
 

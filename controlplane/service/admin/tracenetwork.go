@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/posternhq/postern/controlplane/lookup"
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/service/dnschange"
 	"github.com/posternhq/postern/controlplane/state"
@@ -64,7 +65,7 @@ func (t *trace) subnetContaining(address netip.Addr) string {
 	for r := range t.view.All(statev1.Type_TYPE_SUBNET) {
 		subnet := r.GetSubnet()
 		cidr, err := netip.ParsePrefix(subnet.GetCidrBlock())
-		if err != nil || !cidr.Contains(address) || !t.admin.mayUse(t.caller, r) {
+		if err != nil || !cidr.Contains(address) || !t.scope.MayUse(r) {
 			continue
 		}
 		if found == "" || subnet.GetVpcId() == t.client.vpc() {
@@ -87,7 +88,7 @@ func (t *trace) followInterface(p *adminv1.ConnectionPath, to reach.Interface) e
 	endpoint := endpointOf(t.view, to)
 	t.edges.needed = t.edges.needed || endpoint != nil
 	// For a URL, the edge finds out which API the request names.
-	if api := t.target.api; endpoint != nil && api != nil && !isPrivate(api) && t.target.url == nil {
+	if api := t.target.api; endpoint != nil && api != nil && !lookup.IsPrivate(api) && t.target.url == nil {
 		addHops(p, captured(api, endpoint))
 		return nil
 	}
@@ -153,7 +154,7 @@ func (t *trace) withheld(to reach.Interface, hops []reach.Hop) []reach.Hop {
 		if owner == "" && slices.Contains(destinationKinds, h.Kind) {
 			owner = to.VPC().GetAccount()
 		}
-		if owner != "" && owner != t.caller.Account {
+		if owner != "" && owner != t.scope.Caller.Account {
 			hops[i] = reach.Hop{Kind: h.Kind, Passes: h.Passes, Partial: h.Partial, Detail: "account " + owner + " can see the details"}
 		}
 	}
@@ -172,7 +173,7 @@ func (t *trace) interfaceAt(address netip.Addr) (best reach.Interface, found boo
 		case !ok:
 		case t.client.hasRoute(t.view, at):
 			return at, true
-		case !found || r.GetKey().GetAccount() == t.caller.Account:
+		case !found || r.GetKey().GetAccount() == t.scope.Caller.Account:
 			best = at
 			found = true
 		}

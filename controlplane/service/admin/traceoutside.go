@@ -22,7 +22,7 @@ func (t *trace) followOutside(p *adminv1.ConnectionPath, address netip.Addr) err
 	}
 	if t.client.function != nil && address.IsLoopback() && t.target.port != httpsPort && t.target.api == nil {
 		addUnchecked(p, reach.KindRoute, address.String(), "is this machine: to check a call to an AWS service, "+
-			"use a URL such as https://"+servicehost.Name("sts", t.caller.Region))
+			"use a URL such as https://"+servicehost.Name("sts", t.scope.Caller.Region))
 		return nil
 	}
 	return t.leaveVPC(p, address.String(), func(p *adminv1.ConnectionPath) error { return t.arriveOutside(p, address) })

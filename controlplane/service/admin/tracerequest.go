@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/posternhq/postern/controlplane/lookup"
 	"github.com/posternhq/postern/controlplane/model/cause"
 	"github.com/posternhq/postern/controlplane/model/leniency"
 	"github.com/posternhq/postern/controlplane/model/reach"
@@ -188,7 +189,7 @@ func (t *trace) addStepsOfOlderEdge(p *adminv1.ConnectionPath, run *dryRun) {
 // maySeeBackend reports whether the caller may see what lies behind the API of a dry run.
 func (t *trace) maySeeBackend(run *dryRun) bool {
 	api := t.view.Find(statev1.Type_TYPE_REST_API, "", run.result.GetDecision().GetApiId())
-	return !t.admin.cfg.Guarded || api != nil && t.admin.mayUse(t.caller, api)
+	return !t.admin.cfg.Guarded || api != nil && t.scope.MayUse(api)
 }
 
 // method returns the request's HTTP method. It keeps the spelling, because methods are case-sensitive.
@@ -256,7 +257,7 @@ func (t *trace) addRefusal(p *adminv1.ConnectionPath, hop reach.Hop, run *dryRun
 	cause.CompleteDecision(t.view, d, t.causes().Account)
 	p.Refusal = d
 	endpoint := t.view.Find(statev1.Type_TYPE_VPC_ENDPOINT, "", run.probe.GetEndpoint()).GetVpcEndpoint().GetEndpoint()
-	if api := t.target.api; endpoint != nil && api != nil && api.GetKey().GetId() == d.GetApiId() && !isPrivate(api) {
+	if api := t.target.api; endpoint != nil && api != nil && api.GetKey().GetId() == d.GetApiId() && !lookup.IsPrivate(api) {
 		addHops(p, captured(api, endpoint))
 		return
 	}

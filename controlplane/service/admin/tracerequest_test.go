@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/posternhq/postern/controlplane/ask"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -19,10 +20,10 @@ import (
 func (l *lab) explainAtEdge(headers map[string]string, dryRun func(*edgev1.Probe, *edgev1.ProbeResult)) *adminv1.ExplainConnectionResponse {
 	vpc := l.VPCWithDNS("10.1.0.0/16")
 	l.Endpoint(vpc, l.Subnet(vpc, "10.1.0.0/24", "us-west-2a").GetSubnetId())
-	admin := l.asked(func(_ syncv1.Domain, q *syncv1.Query) *Asked {
+	admin := l.asked(func(_ syncv1.Domain, q *syncv1.Query) *ask.Asked {
 		result := &edgev1.ProbeResult{CertificateMatches: true, Decision: &edgev1.Decision{Edge: "edge1", Version: l.View().Index()}}
 		dryRun(q.GetProbe(), result)
-		return &Asked{Replies: []*clusterv1.Reply{{Carrier: "edge1", Answer: &syncv1.Answer{Message: &syncv1.Answer_Probe{Probe: result}}}}}
+		return &ask.Asked{Replies: []*clusterv1.Reply{{Carrier: "edge1", Answer: &syncv1.Answer{Message: &syncv1.Answer_Probe{Probe: result}}}}}
 	})
 	request := &adminv1.ExplainConnectionRequest{Client: vpc, Target: "https://10.1.0.4/prod/pets", Headers: headers}
 	return ok(admin.ExplainConnection(l.Ctx(), request))

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/lookup"
 	"github.com/posternhq/postern/controlplane/model/balancing"
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/state"
@@ -38,7 +39,7 @@ func (t *trace) newSurvey() *survey {
 	s := &survey{
 		view:       t.view,
 		result:     &adminv1.Survey{Routing: &dnsv1.Routing{Settled: true}},
-		hidden:     func(k *statev1.Key) bool { return !t.admin.mayUse(t.caller, &statev1.Record{Key: k}) },
+		hidden:     func(k *statev1.Key) bool { return !t.scope.MayUse(&statev1.Record{Key: k}) },
 		interfaces: map[*adminv1.Dependency][]string{},
 	}
 	s.describeClient(t.client)
@@ -210,7 +211,7 @@ func (s *survey) addTargets(b *reach.Balancer, group *statev1.Record, reports []
 		target.Address = to.Address().String()
 		target.InstanceId = to.Instance()
 		target.FaultTarget = m.Target.GetId()
-		if _, err := interfacesOfTarget(s.view, target.GetFaultTarget()); err != nil {
+		if _, err := lookup.InterfacesOfTarget(s.view, target.GetFaultTarget()); err != nil {
 			// Several VPCs have the address.
 			target.FaultTarget = to.ID()
 		}

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"net"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/lookup"
 	"github.com/posternhq/postern/dataplane/route"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -62,11 +62,11 @@ func (t *trace) parseTarget() (target, bool, error) {
 	case hasPort:
 		to = target{host: route.Name(host), port: int32(cmp.Or(t.req.GetPort(), uint32(port)))}
 	default:
-		api, err := t.admin.findAPI(t.view, t.caller, given)
+		api, err := t.scope.API(given)
 		switch {
 		case api != nil:
-			to.host = defaultHost(api)
-		case !isNotFound(err):
+			to.host = lookup.DefaultHost(api)
+		case !lookup.IsNotFound(err):
 			return to, false, err
 		case !strings.Contains(given, "."):
 			return to, false, nil
@@ -74,7 +74,7 @@ func (t *trace) parseTarget() (target, bool, error) {
 	}
 	to.isStage = to.url != nil && !strings.HasSuffix(given, t.req.GetTarget())
 	named := route.ParseHost(to.host)
-	if api := t.view.Find(statev1.Type_TYPE_REST_API, named.Region, named.API); api != nil && t.admin.mayUse(t.caller, api) {
+	if api := t.view.Find(statev1.Type_TYPE_REST_API, named.Region, named.API); api != nil && t.scope.MayUse(api) {
 		to.api = api
 	}
 	return to, true, nil
@@ -93,8 +93,4 @@ func (t *trace) isInterface(name string) bool {
 		return true
 	}
 	return !strings.Contains(name, ".") && (strings.HasPrefix(name, "vpce-") || strings.HasPrefix(name, "eni-"))
-}
-
-func isPrivate(api *statev1.Record) bool {
-	return slices.Contains(api.GetRestApi().GetEndpointConfiguration().GetTypes().GetValues(), "PRIVATE")
 }

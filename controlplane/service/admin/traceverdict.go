@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/ask"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -53,7 +54,7 @@ func conclude(response *adminv1.ExplainConnectionResponse) {
 		response.Summary += " Left unchecked: " + strings.Join(unchecked, ", ") + "."
 	}
 	if len(unasked) > 0 {
-		response.Summary += " These edges are unchecked, and may be down or serve an older version: " + listed(unasked) + "."
+		response.Summary += " These edges are unchecked, and may be down or serve an older version: " + ask.Listed(unasked) + "."
 	}
 }
 

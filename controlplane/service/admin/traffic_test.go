@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/posternhq/postern/controlplane/ask"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
@@ -21,10 +22,10 @@ func TestGetTraffic(t *testing.T) {
 		return &syncv1.Answer{Message: &syncv1.Answer_Traffic{Traffic: &edgev1.Traffic{Intervals: intervals}}}
 	}
 	var asked *edgev1.TrafficQuery
-	edges := answering(func(_ syncv1.Domain, q *syncv1.Query) *Asked {
+	edges := answering(func(_ syncv1.Domain, q *syncv1.Query) *ask.Asked {
 		asked = q.GetTraffic()
 		twice := &clusterv1.Reply{Carrier: "edge1", Answer: counts(&edgev1.TrafficInterval{StartUnix: 20, Requests: 5, Denied: 2})}
-		return &Asked{Replies: []*clusterv1.Reply{
+		return &ask.Asked{Replies: []*clusterv1.Reply{
 			twice,
 			twice,
 			{Carrier: "edge2", Answer: counts(

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/lookup"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/dataplane/policy"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -20,11 +21,11 @@ func (a *server) TryPolicy(ctx context.Context, req *adminv1.TryPolicyRequest) (
 	if err != nil {
 		return nil, err
 	}
-	api, err := a.findAPI(v, service.CallerOf(ctx), req.GetTrial().GetApiId())
+	api, err := a.scope(v, service.CallerOf(ctx)).API(req.GetTrial().GetApiId())
 	if err != nil {
 		return nil, err
 	}
-	if _, err := findStage(v, api, req.GetTrial().GetStage()); err != nil {
+	if _, err := lookup.Stage(v, api, req.GetTrial().GetStage()); err != nil {
 		return nil, err
 	}
 	text, err := savedPolicy(api, req.GetTrial().GetPolicy())
@@ -79,7 +80,7 @@ func savedPolicy(api *statev1.Record, text string) (string, error) {
 		return "", apierr.BadRequest("%s", err)
 	}
 	kind := policy.ResourcePolicy
-	if isPrivate(api) {
+	if lookup.IsPrivate(api) {
 		kind = policy.PrivateResourcePolicy
 	}
 	if problems, _ := doc.Validate(kind); len(problems) > 0 {

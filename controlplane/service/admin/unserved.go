@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/lookup"
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/service/dnschange"
 	"github.com/posternhq/postern/controlplane/state"
@@ -13,25 +14,10 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// currentPlaces returns the registered places of a kind, except for retired places.
-func currentPlaces(v *state.View, kind string) (places []*statev1.Place) {
-	for r := range v.All(statev1.Type_TYPE_PLACE) {
-		if p := r.GetPlace(); p.GetKind() == kind && !state.IsRetired(p) {
-			places = append(places, p)
-		}
-	}
-	return places
-}
-
-// zonesOfEdge returns the --az list of an edge. The list is empty if the edge listens in all zones.
-func zonesOfEdge(edge *statev1.Place) []string {
-	return strings.FieldsFunc(edge.GetAz(), func(r rune) bool { return r == ',' })
-}
-
 // unservedResources returns the stages, execute-api endpoints and hosted zones for which no edge or no DNS server is
 // registered. With real addresses, it also checks each address of an endpoint, and the port of its edges.
 func unservedResources(v *state.View) (unserved []*adminv1.UnservedResources) {
-	edges := currentPlaces(v, "edge")
+	edges := lookup.CurrentPlaces(v, "edge")
 	var endpoints []string
 	var realAddresses []dnschange.ZonalAddress
 	for r := range v.All(statev1.Type_TYPE_VPC_ENDPOINT) {
@@ -57,7 +43,7 @@ func unservedResources(v *state.View) (unserved []*adminv1.UnservedResources) {
 	if problem := checkEdgePorts(realAddresses, edges); problem != nil {
 		unserved = append(unserved, problem)
 	}
-	if note := checkResolverAddresses(currentPlaces(v, "resolver")); note != nil && len(realAddresses) > 0 {
+	if note := checkResolverAddresses(lookup.CurrentPlaces(v, "resolver")); note != nil && len(realAddresses) > 0 {
 		unserved = append(unserved, note)
 	}
 	if len(edges) == 0 {
@@ -67,7 +53,7 @@ func unservedResources(v *state.View) (unserved []*adminv1.UnservedResources) {
 			Fix:    "start an edge, or repair its connection to the nodes",
 		})
 	}
-	if len(currentPlaces(v, "authority")) == 0 {
+	if len(lookup.CurrentPlaces(v, "authority")) == 0 {
 		unserved = append(unserved, &adminv1.UnservedResources{
 			Names:  append(endpoints, resourceNames(v, statev1.Type_TYPE_HOSTED_ZONE, "hosted zone")...),
 			Reason: "no DNS server is registered",
@@ -96,7 +82,7 @@ func checkEndpointEdges(
 	var zones, ips []string
 	for _, a := range addresses {
 		for _, edge := range edges {
-			if partition.Covers(zonesOfEdge(edge), a.Zone) || slices.Contains(edge.GetForwardedAddresses(), a.Address) {
+			if partition.Covers(lookup.ZonesOfEdge(edge), a.Zone) || slices.Contains(edge.GetForwardedAddresses(), a.Address) {
 				return nil
 			}
 		}
@@ -115,8 +101,8 @@ func checkEndpointEdges(
 // With real addresses, one zone without an edge is enough.
 func unservedBalancers(v *state.View) (unserved []*adminv1.UnservedBalancer) {
 	var edgeZones [][]string
-	for _, edge := range currentPlaces(v, "edge") {
-		edgeZones = append(edgeZones, zonesOfEdge(edge))
+	for _, edge := range lookup.CurrentPlaces(v, "edge") {
+		edgeZones = append(edgeZones, lookup.ZonesOfEdge(edge))
 	}
 	for r := range v.All(statev1.Type_TYPE_LOAD_BALANCER) {
 		problem := checkBalancerZones(r.GetLoadBalancer(), edgeZones)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/envelope"
+	"github.com/posternhq/postern/controlplane/lookup"
 	"github.com/posternhq/postern/controlplane/model/identity"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
@@ -14,6 +15,11 @@ import (
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
+
+// scope returns the resources of a View that a caller may use.
+func (a *server) scope(v *state.View, c service.Caller) lookup.Scope {
+	return lookup.Scope{View: v, Caller: c, Config: a.cfg.Config}
+}
 
 // tenantOf returns the account of an authenticated caller outside the operator's account. It returns "" for any other
 // caller, who may see everything. That includes a request without a principal: another node has forwarded the request,
