@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -98,23 +97,4 @@ func endpointPort(places []*adminv1.Place, address, zone string) uint32 {
 		}
 	}
 	return https
-}
-
-// realClient returns the client at the request's source address.
-func (t *trace) realClient() (client, error) {
-	if !reach.HasRealAddresses(t.view) {
-		return client{}, apierr.BadRequest("A source address needs a cluster with --addresses as-is: choose the client with --subnet instead")
-	}
-	if t.req.GetSubnet() != "" || len(t.req.GetSecurityGroups()) > 0 {
-		return client{}, apierr.BadRequest("A source address determines the subnet and the security groups: leave them out")
-	}
-	vpc, err := t.scope.VPC(t.req.GetClient())
-	if err != nil {
-		return client{}, err
-	}
-	address, _ := netip.ParseAddr(t.req.GetSourceAddress())
-	if !slices.ContainsFunc(reach.Ranges(vpc.GetVpc().GetVpc()), func(p netip.Prefix) bool { return p.Contains(address) }) {
-		return client{}, apierr.BadRequest("The source %q is not an address of %s", t.req.GetSourceAddress(), vpc.GetKey().GetId())
-	}
-	return client{address: address, at: reach.RealHost(t.view, vpc, address), inVPC: true}, nil
 }

@@ -8,53 +8,11 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/lookup"
-	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/service/dnschange"
 	"github.com/posternhq/postern/internal/aws/partition"
-	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
-
-// portsOnPath returns the ports that decide whether a connection to an endpoint's address succeeds. A load balancer dials
-// the port of its own edge, so every edge with an availability zone counts for a forwarded connection.
-func portsOnPath(edges []*statev1.Place, at dnschange.ZonalAddress, forwarded bool) lookup.EdgesByPort {
-	if !forwarded {
-		return lookup.BoundPorts(edges, at)
-	}
-	addresses := []dnschange.ZonalAddress{{Zone: at.Zone}}
-	for _, edge := range edges {
-		for _, zone := range lookup.ZonesOfEdge(edge) {
-			if zone != "none" {
-				addresses = append(addresses, dnschange.ZonalAddress{Zone: zone})
-			}
-		}
-	}
-	return lookup.BoundPorts(edges, addresses...)
-}
-
-// addDoubtAboutPort adds an unchecked hop if an edge on the way to an endpoint's real address uses a port other than 443.
-func (t *trace) addDoubtAboutPort(p *adminv1.ConnectionPath, to reach.Interface, forwarded bool) {
-	if !reach.HasRealAddresses(t.view) {
-		return
-	}
-	at := dnschange.ZonalAddress{Address: to.Address().String(), Zone: to.Zone()}
-	if ports := portsOnPath(lookup.CurrentPlaces(t.view, "edge"), at, forwarded); ports.HasOtherPort() {
-		addUnchecked(p, hopkind.Port, at.Address, "port 443 was not covered, because --edge-port is "+ports.String()+
-			": unless your network forwards port 443, set --edge-port 443")
-	}
-}
-
-// addDoubtAboutRealNetwork ends each path that is reached over real addresses with an unchecked hop. A trace sends no
-// packet, so it knows nothing about the user's own machines, firewalls and DNS settings.
-func (t *trace) addDoubtAboutRealNetwork() {
-	for _, p := range t.response.GetPaths() {
-		if p.GetReached() && reach.HasRealAddresses(t.view) {
-			addUnchecked(p, hopkind.RealNetwork, "", "no packet was sent, so your listeners, forwarding rules, firewalls and "+
-				"DNS settings were not tried: run postern doctor, and call the URL from a client")
-		}
-	}
-}
 
 // mayBeBehindProxy reports whether an edge binds no endpoint's address, and has no endpoint listener either. A load
 // balancer can forward any endpoint's connections to such an edge.

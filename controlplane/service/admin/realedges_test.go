@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/posternhq/postern/controlplane/ask"
-	"github.com/posternhq/postern/controlplane/service/dnschange"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
@@ -68,20 +67,6 @@ func TestBalancerZoneWithoutEdge(t *testing.T) {
 	}
 	if got := checkEachZone(b, [][]string{{"a"}, {"b"}}); got != nil {
 		t.Errorf("got %v, want no problem", got)
-	}
-}
-
-func TestPortOfALoadBalancersEdgeCounts(t *testing.T) {
-	edges := []*statev1.Place{
-		{Id: "target", Az: "us-west-2a", VpcPort: 443},
-		{Id: "balancer", Az: "us-west-2b", VpcPort: 8443},
-		{Id: "public", Az: "none", VpcPort: 9443},
-	}
-	at := dnschange.ZonalAddress{Address: "10.0.0.5", Zone: "us-west-2a"}
-	for forwarded, want := range map[bool]string{false: "443 (target)", true: "443 (target) and 8443 (balancer)"} {
-		if got := portsOnPath(edges, at, forwarded).String(); got != want {
-			t.Errorf("forwarded is %v: got %s, want %s", forwarded, got, want)
-		}
 	}
 }
 

@@ -143,3 +143,10 @@ func checkBalancerZones(b *statev1.LoadBalancer, edgeZones [][]string) *adminv1.
 			" on a machine that has the load balancer's addresses, or delete the load balancer",
 	}
 }
+
+func appendNew(list []string, s string) []string {
+	if slices.Contains(list, s) {
+		return list
+	}
+	return append(list, s)
+}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/dataplane/route"
+	"github.com/posternhq/postern/internal/pattern"
 )
 
 // Destination is a parsed target. It is empty for a plain name, such as a host name or the name of an API.
@@ -81,4 +82,11 @@ func DefaultPath(paths iter.Seq[string]) (shortest string) {
 		}
 	}
 	return shortest
+}
+
+var pathParameter = pattern.Lazy(`\{[^}]*\}`)
+
+// ExamplePath returns the path of a resource, with the value 1 for each parameter.
+func ExamplePath(resourcePath string) string {
+	return pathParameter().ReplaceAllString(resourcePath, "1")
 }

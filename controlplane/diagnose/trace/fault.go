@@ -1,0 +1,171 @@
+package trace
+
+import (
+	"fmt"
+	"maps"
+	"net"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/posternhq/postern/controlplane/ask"
+	"github.com/posternhq/postern/controlplane/diagnose/internal/distinct"
+	"github.com/posternhq/postern/controlplane/lookup"
+	"github.com/posternhq/postern/controlplane/model/reach"
+	"github.com/posternhq/postern/internal/aws/lambda"
+	"github.com/posternhq/postern/internal/aws/partition"
+	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/vpc/hopkind"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// faultsByProcess holds the faults that a request can meet, by the process that may handle the request. A process
+// without faults has an empty entry.
+type faultsByProcess map[string][]fault.Fault
+
+// harms returns the harm at the process that is the least affected, and at the process that is the most affected.
+func (all faultsByProcess) harms() (least, worst fault.Harm) {
+	least = fault.FailsAll
+	for _, faults := range all {
+		harm := fault.Harmless
+		for _, f := range faults {
+			harm = max(harm, f.Harm())
+		}
+		least = min(least, harm)
+		worst = max(worst, harm)
+	}
+	return min(least, worst), worst
+}
+
+// hop returns the hop at which the faults do a harm.
+func (all faultsByProcess) hop(harm fault.Harm) *adminv1.Hop {
+	var processes, faults, texts []string
+	for _, process := range slices.Sorted(maps.Keys(all)) {
+		for _, f := range all[process] {
+			processes = distinct.Append(processes, process)
+			faults = distinct.Append(faults, f.String())
+			texts = distinct.Append(texts, strconv.Quote(f.String()))
+		}
+	}
+	hop := &adminv1.Hop{
+		Kind:      hopkind.Fault,
+		Subject:   strings.Join(processes, ", "),
+		Passes:    harm != fault.FailsAll,
+		Partial:   harm == fault.FailsSome,
+		Unchecked: harm == fault.MayFail,
+		Faults:    faults,
+		Detail:    fmt.Sprintf("the fault %s is in force", texts[0]),
+	}
+	if len(texts) > 1 {
+		hop.Detail = fmt.Sprintf("the faults %s are in force", strings.Join(texts, " and "))
+	}
+	if hop.GetUnchecked() {
+		hop.Detail += ", which can delay or fail the request"
+	}
+	return hop
+}
+
+// addTo adds the hop of the faults to p, if a request can come to any of the processes. It reports whether the hop stops
+// all requests.
+func (all faultsByProcess) addTo(p *adminv1.ConnectionPath) (stops bool) {
+	least, harm := all.harms()
+	if harm == fault.Harmless {
+		return false
+	}
+	if least != fault.FailsAll {
+		harm = min(harm, fault.FailsSome)
+	}
+	p.Hops = append(p.Hops, all.hop(harm))
+	p.Reached = harm != fault.FailsAll
+	return !p.GetReached()
+}
+
+// edgeFaults returns the matching faults of the edges that serve a zone, or of all edges if the zone is "". It omits the
+// edges that have not answered.
+func (t *trace) edgeFaults(zone string, matches func(edge string, f fault.Fault) bool) faultsByProcess {
+	all := faultsByProcess{}
+	for _, edge := range lookup.CurrentPlaces(t.view, "edge") {
+		texts, answered := t.edges.faults[edge.GetId()]
+		if answered && servesZone(edge, zone) {
+			all[edge.GetId()] = ask.HarmfulFaults(texts, func(f fault.Fault) bool { return matches(edge.GetId(), f) })
+		}
+	}
+	return all
+}
+
+func servesZone(edge *statev1.Place, zone string) bool {
+	return zone == "" || partition.Covers(lookup.ZonesOfEdge(edge), zone)
+}
+
+// stopAtEdges adds to p the faults of the edges that accept a connection in a zone. It reports whether p ends there.
+func (t *trace) stopAtEdges(p *adminv1.ConnectionPath, zone string) (bool, error) {
+	t.edges.needed = true
+	if err := t.surveyEdges(); err != nil {
+		return false, err
+	}
+	stops := t.edgeFaults(zone, func(edge string, f fault.Fault) bool {
+		return f.AffectsClientsOf(edge) || f.AffectsClockOf(edge) && t.target.url != nil
+	}).addTo(p)
+	p.ConnectionFails = stops && t.balancers == 0 && t.verifier == nil
+	return stops, nil
+}
+
+// stopAtCall adds to p the faults of the connections that the edges of a zone open to a HOST:PORT. It reports whether p
+// ends there.
+func (t *trace) stopAtCall(p *adminv1.ConnectionPath, zone, address string) bool {
+	isCall := func(edge string, f fault.Fault) bool { return f.AffectsCalls(edge, address) }
+	return address != "" && p.GetReached() && t.edgeFaults(zone, isCall).addTo(p)
+}
+
+// calledAddress returns the HOST:PORT to which an edge sends the request of an integration, or "" if the request takes a
+// VPC link or goes to another AWS service.
+func (t *trace) calledAddress(backend *edgev1.BackendRequest) string {
+	called := backend.GetUrl()
+	switch arn := backend.GetFunctionArn(); {
+	case backend.GetService() != "", backend.GetLinkId() != "":
+		return ""
+	case arn != "":
+		called = t.view.Settings().GetDeployedFunctions()
+		if server, registered := lambda.CompileEndpoints(t.view.Settings().GetFunctions()).Find(arn); registered {
+			called = server.Origin()
+		}
+	}
+	u, err := url.Parse(called)
+	switch {
+	case err != nil || u.Host == "":
+		return ""
+	case u.Port() != "":
+		return u.Host
+	case u.Scheme == "http":
+		return net.JoinHostPort(u.Hostname(), strconv.Itoa(httpPort))
+	}
+	return net.JoinHostPort(u.Hostname(), strconv.Itoa(httpsPort))
+}
+
+// socketAddress returns the HOST:PORT of a leg that ends at a server, or "".
+func socketAddress(leg reach.Leg) string {
+	if leg.Socket.GetPort() == 0 {
+		return ""
+	}
+	return net.JoinHostPort(leg.Socket.GetAddress(), strconv.Itoa(int(leg.Socket.GetPort())))
+}
+
+// lookupFaultHop returns the hop of the faults between the DNS servers and their clients, or nil if there are none. A
+// client asks the servers in turn, so the least affected server decides whether its lookup fails.
+func lookupFaultHop(explained *adminv1.ExplainNameResponse) *adminv1.Hop {
+	all := faultsByProcess{}
+	for _, server := range explained.GetServers() {
+		all[server.GetId()] = ask.HarmfulFaults(server.GetLinkFaults(), func(fault.Fault) bool { return true })
+	}
+	least, worst := all.harms()
+	switch {
+	case worst == fault.Harmless:
+		return nil
+	case len(explained.GetUnreached()) > 0:
+		return all.hop(fault.MayFail)
+	}
+	return all.hop(max(least, fault.MayFail))
+}
