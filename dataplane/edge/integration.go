@@ -105,6 +105,9 @@ func previewIntegration(e *Edge, q *request, r *http.Request) verdict {
 		if err != nil {
 			q.reason = err.Error()
 		}
+		if stop, ok := errors.AsType[*integration.OutageError](err); ok {
+			p.noteStoppingFault(stop.Fault)
+		}
 		return q.verdictForFault(fault)
 	}
 	if p.backendFailure != allowed {

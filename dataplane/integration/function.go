@@ -55,7 +55,7 @@ func (p *Pool) serveFunction(w http.ResponseWriter, c *Call) (Fault, error) {
 			return Misconfigured, err
 		}
 		if o := c.Function.Outages.OfFunction(call.ARN).Total(); o != nil {
-			return Timeout, errNoResponse(o.GetFault())
+			return Timeout, &OutageError{Fault: o.GetFault()}
 		}
 		c.unsent.storeFunction(c, call)
 		return None, nil

@@ -53,7 +53,7 @@ func (p *Pool) startInvocation(client, ctx context.Context, f *Function, call la
 	switch effect := f.Outages.OfFunction(call.ARN).Draw(f.OutageHit); {
 	case !effect.Wait(ctx):
 		fault, _ := failure(client, ctx, ctx.Err())
-		return nil, fault, errNoResponse(effect.Fault)
+		return nil, fault, &OutageError{Fault: effect.Fault}
 	case effect.Status != 0:
 		return f.injectedResponse(effect.Status, call.Operation), None, nil
 	}
@@ -99,8 +99,11 @@ func (b turnBody) Close() error {
 	return b.ReadCloser.Close()
 }
 
-func errNoResponse(fault string) error {
-	return fmt.Errorf("the function did not respond in time, because the fault %q is in force", fault)
+// OutageError reports that an injected fault keeps a function from responding.
+type OutageError struct{ Fault string }
+
+func (e *OutageError) Error() string {
+	return fmt.Sprintf("the function did not respond in time, because the fault %q is in force", e.Fault)
 }
 
 // injectedResponse returns the result of a function for which an outage has chosen a status. Only the result of a proxy
