@@ -82,7 +82,7 @@ func AddFailedCallDoubt(result *evidence.Result, call, problem string) {
 
 // NamesFault reports whether a hop's result is due to a fault.
 func NamesFault(hop *adminv1.Hop) bool {
-	return hop.GetKind() == hopkind.Outage || strings.Contains(hop.GetDetail(), `the fault "`)
+	return hop.GetKind() == hopkind.Outage || len(hop.GetFaults()) > 0
 }
 
 // DescribeHop returns a hop's kind, subject and detail, without a final period.

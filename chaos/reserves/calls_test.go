@@ -46,6 +46,8 @@ func TestCallsThatReachNoEdge(t *testing.T) {
 	connection := &adminv1.Flow{Kind: flow.Connection, Client: function, Name: api, Address: "10.1.1.5", Port: 443}
 	blocked := &trace{Paths: []*adminv1.ConnectionPath{{ConnectionFails: true, Hops: []*adminv1.Hop{{Kind: "egress rules"}}}}}
 	unresolved := &trace{Paths: []*adminv1.ConnectionPath{{Hops: []*adminv1.Hop{{Kind: hopkind.Name}}}}}
+	ofOlderNode := &adminv1.Hop{Kind: hopkind.Fault, Detail: `the faults "a" and "b" are in force`}
+	faulty := &trace{Paths: []*adminv1.ConnectionPath{{Hops: []*adminv1.Hop{ofOlderNode}}}}
 	restricted := &trace{Doubts: []*adminv1.Doubt{{Name: DoubtServiceEndpoint}}}
 	for name, test := range map[string]struct {
 		call  *adminv1.Flow
@@ -57,6 +59,7 @@ func TestCallsThatReachNoEdge(t *testing.T) {
 	}{
 		"no path":              {call: toSSM, trace: blocked, want: DoubtUntraced},
 		"a path":               {call: toSSM, trace: &trace{}},
+		"two faults":           {call: toSSM, trace: faulty},
 		"a one-off client":     {call: oneOff, trace: blocked},
 		"no permission":        {call: toSSM, trace: blocked, err: status.Error(codes.PermissionDenied, "denied")},
 		"an endpoint's policy": {call: toSSM, trace: restricted, want: DoubtServiceEndpoint},
