@@ -59,16 +59,20 @@ func printStages(w io.Writer, stages []projectcheck.Stage) {
 }
 
 // outcome is the text of a verdict. The outcomes are in the order of a table's rows.
-type outcome struct{ verdict, text string }
+type outcome struct {
+	verdict, text string
+	// namesHop is true if the kind of the deciding hop follows the text.
+	namesHop bool
+}
 
 var outcomes = []outcome{
-	{"allowed", "allowed"},
-	{"needs-credentials", "allowed with credentials"},
-	{"partial", "partly allowed"},
-	{"backend-fails", "backend fails at "},
-	{"fails-on-aws", "on AWS, stopped at "},
-	{"possible", "mostly stopped at "},
-	{"blocked", "stopped at "},
+	{verdict: "allowed", text: "allowed"},
+	{verdict: "needs-credentials", text: "allowed with credentials"},
+	{verdict: "partial", text: "partly allowed"},
+	{verdict: "backend-fails", text: "backend fails at ", namesHop: true},
+	{verdict: "fails-on-aws", text: "on AWS, stopped at ", namesHop: true},
+	{verdict: "possible", text: "mostly stopped at ", namesHop: true},
+	{verdict: "blocked", text: "stopped at ", namesHop: true},
 }
 
 // rowsOf returns one row for each group of callers with the same result.
@@ -84,7 +88,7 @@ func rowsOf(s projectcheck.Stage) (rows [][]string) {
 		if r.order >= 0 {
 			r.outcome = outcomes[r.order].text
 		}
-		if strings.HasSuffix(r.outcome, " at ") {
+		if r.order >= 0 && outcomes[r.order].namesHop {
 			r.outcome += a.Hop
 		}
 		if len(a.Methods) < len(s.Methods) {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -49,7 +50,7 @@ func plain(err error) string {
 			if operation, ok := errors.AsType[*smithy.OperationError](err); ok {
 				text = strings.Replace(text, operation.Error(), send.Err.Error(), 1)
 			}
-			return text + "\n(" + whereToLook(text) + ")"
+			return text + "\n(" + whereToLook(send.Err) + ")"
 		}
 		if file := new(fs.PathError); errors.As(err, &file) && errors.Is(file, fs.ErrPermission) {
 			// Windows has no user ids.
@@ -67,17 +68,30 @@ func plain(err error) string {
 	}
 	text := strings.Replace(err.Error(), call.Error(), message, 1)
 	if !reached {
-		text += "\n(" + whereToLook(message) + ")"
+		text += "\n(" + whereToLook(connectionError(message)) + ")"
 	}
 	return text
 }
 
+// errNoPreface is gRPC's error for a server that accepts the connection, but does not speak HTTP/2.
+var errNoPreface = errors.New("error reading server preface")
+
+// connectionError restores the cause of a failed connection, of which gRPC reports only the message.
+func connectionError(message string) error {
+	for _, cause := range []error{x509.UnknownAuthorityError{}, errNoPreface} {
+		if strings.Contains(message, cause.Error()) {
+			return cause
+		}
+	}
+	return errors.New(message)
+}
+
 // whereToLook suggests what to do if the cluster cannot be reached.
-func whereToLook(message string) string {
+func whereToLook(err error) string {
 	switch {
-	case strings.Contains(message, "x509: certificate signed by unknown authority"):
+	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return "set --api-ca or POSTERN_API_CA to the cluster's CA certificate, ca.pem in a node's data directory"
-	case strings.Contains(message, "error reading server preface"):
+	case errors.Is(err, errNoPreface):
 		return "the server may expect TLS: try an https:// URL in --api. If this is a local cluster, all of its nodes may be down"
 	}
 	return "is a cluster running? `postern dev` starts one; --api, POSTERN_API or AWS_ENDPOINT_URL sets its URL"
