@@ -160,26 +160,7 @@ func (t *trace) addDoubts() {
 		doubts = slices.DeleteFunc(doubts, func(d leniency.Doubt) bool { return d.Name == string(mark.PublicSource) })
 	}
 	for _, p := range t.response.GetPaths() {
-		if rewritesSignedRequest(p) {
-			doubts = append(doubts, leniency.Doubt{
-				Name: reach.RewrittenSignature,
-				Text: "A listener rule rewrites the host or the URL of a request that must be signed. " +
-					"The signature is valid only if the client signs the rewritten request.",
-				IsGap: true,
-			})
-		}
-		for _, hop := range p.GetHops() {
-			if hop.GetIgnored() {
-				doubts = append(doubts, doubtOfHop(hop))
-			}
-			if hop.GetReason() == hopv1.Reason_REASON_MAPPINGS_FAIL {
-				doubts = append(doubts, leniency.Doubt{
-					Name:  "integration-unchecked",
-					Text:  "The backend and its permissions were not checked, because " + hop.GetDetail() + ".",
-					IsGap: true,
-				})
-			}
-		}
+		doubts = append(doubts, doubtsOfPath(p)...)
 	}
 	slices.SortFunc(doubts, func(a, b leniency.Doubt) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Text, b.Text)) })
 	for _, d := range slices.Compact(doubts) {
@@ -189,6 +170,31 @@ func (t *trace) addDoubts() {
 			t.response.Summary = reachedInPart
 		}
 	}
+}
+
+// doubtsOfPath returns the doubts that follow from the hops of a path.
+func doubtsOfPath(p *adminv1.ConnectionPath) (doubts []leniency.Doubt) {
+	if rewritesSignedRequest(p) {
+		doubts = append(doubts, leniency.Doubt{
+			Name: reach.RewrittenSignature,
+			Text: "A listener rule rewrites the host or the URL of a request that must be signed. " +
+				"The signature is valid only if the client signs the rewritten request.",
+			IsGap: true,
+		})
+	}
+	for _, hop := range p.GetHops() {
+		if hop.GetIgnored() {
+			doubts = append(doubts, doubtOfHop(hop))
+		}
+		if hop.GetReason() == hopv1.Reason_REASON_MAPPINGS_FAIL {
+			doubts = append(doubts, leniency.Doubt{
+				Name:  "integration-unchecked",
+				Text:  "The backend and its permissions were not checked, because " + hop.GetDetail() + ".",
+				IsGap: true,
+			})
+		}
+	}
+	return doubts
 }
 
 // concernsUncalledFunction reports whether a doubt is about a function that only other methods of the stage call.
