@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/dataplane/route/destination"
 	"github.com/posternhq/postern/internal/headerlines"
 	"github.com/posternhq/postern/internal/pattern"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -44,11 +45,8 @@ var pathParameter = pattern.Lazy(`\{[^}]*\}`)
 
 // Example returns a request that matches the method.
 func (m Method) Example() Request {
-	return Request{Verb: m.verbs()[0], path: m.ExamplePath(), Method: m}
+	return Request{Verb: m.verbs()[0], path: destination.ExamplePath(m.Path), Method: m}
 }
-
-// ExamplePath returns the method's path, with the value 1 for each parameter.
-func (m Method) ExamplePath() string { return pathParameter().ReplaceAllString(m.Path, "1") }
 
 // Request is a request to a stage.
 type Request struct {

@@ -11,6 +11,7 @@ import (
 	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/controlplane/model/balancing"
 	"github.com/posternhq/postern/controlplane/model/reach"
+	"github.com/posternhq/postern/dataplane/route/destination"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	hopv1 "github.com/posternhq/postern/proto/postern/hop/v1"
@@ -116,7 +117,7 @@ func hasPrivateAddress(u *url.URL) bool {
 // backendRequest returns the request that the attempt's integration sends from the internet to a URL.
 func backendRequest(a *access.Attempt, u *url.URL) *adminv1.ExplainConnectionRequest {
 	m, _ := a.Stage.Deployments[0].MethodOf(a.Request)
-	target := u.Scheme + "://" + u.Host + access.Method{Path: u.Path}.ExamplePath()
+	target := u.Scheme + "://" + u.Host + destination.ExamplePath(u.Path)
 	request := &adminv1.ExplainConnectionRequest{Client: access.Internet, Target: target}
 	request.Method = m.GetMethodIntegration().GetHttpMethod()
 	if request.GetMethod() == "" || request.GetMethod() == "ANY" {

@@ -140,15 +140,6 @@ func interfacesWith(v *state.View, address string) []*statev1.Record {
 
 const realHost = "a host on the real network"
 
-// NoObject begins the description of a call that S3 denies only because its object is missing.
-const NoObject = "the object does not exist"
-
-// NoService begins the error for an AWS service that neither Postern nor the server of --other-services has.
-const NoService = "no server provides"
-
-// NoProgram begins the description of an instance at which the user has started no program.
-const NoProgram = "no program listens at the instance"
-
 // Listening returns the socket on this host that accepts the connections to a port of a network interface, and a hop
 // without a kind that describes its owner. If nothing listens there, the socket is nil and the hop says why.
 func Listening(v *state.View, at Interface, port int32) (*edgev1.Socket, Hop) {
@@ -207,18 +198,6 @@ func apiEndpointOf(v *state.View, eni string) string {
 		return owners[0].GetKey().GetId()
 	})
 }
-
-// NoTarget ends the detail of the hop of a listener rule that answers the request itself.
-const NoTarget = ", and calls no target"
-
-// Forwarded begins the detail of a listener rule's hop if the rule passes the request to a target group.
-const Forwarded = "forwards the request"
-
-// RewriteFails begins the detail of a listener rule's hop if the rule's transforms yield no valid request.
-const RewriteFails = "500: "
-
-// Rewrites begins the detail of a listener rule's hop if the rule's transforms have changed the request.
-const Rewrites = Forwarded + " with"
 
 // RewrittenSignature names the doubt about a signed request that a listener rule changes.
 const RewrittenSignature = "rewritten-signature"
