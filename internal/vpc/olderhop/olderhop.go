@@ -40,11 +40,9 @@ func CompleteTrace(response *adminv1.ExplainConnectionResponse) {
 	}
 }
 
-const quoted = `"(?:[^"\\]|\\.)*"`
-
 var (
-	faultList   = pattern.Lazy(`the faults? ` + quoted + `(?: and ` + quoted + `)*`)
-	quotedFault = pattern.Lazy(quoted)
+	faultList   = pattern.Lazy(`the faults? "(?:[^"\\]|\\.)*"(?: and "(?:[^"\\]|\\.)*")*`)
+	quotedFault = pattern.Lazy(`"(?:[^"\\]|\\.)*"`)
 )
 
 // translate returns the values that one process reads in the hops of another. All other values are read only by the
