@@ -2,6 +2,7 @@ package access
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"sync"
 
@@ -13,13 +14,18 @@ import (
 // Explainer returns the trace of one request.
 type Explainer func(*adminv1.ExplainConnectionRequest) (*adminv1.ExplainConnectionResponse, error)
 
-// Config holds what a check needs.
+// Tracer is the part of a trace.Tracer that a survey uses.
+type Tracer interface {
+	Explain(context.Context, *adminv1.ExplainConnectionRequest) (*adminv1.ExplainConnectionResponse, error)
+}
+
+// Config holds what a survey needs.
 type Config struct {
 	View *state.View
 	// Account limits the check to the resources of one account, unless it is empty.
 	Account string
-	// Explain traces requests on View.
-	Explain Explainer
+	// Tracer traces requests on View.
+	Tracer Tracer
 	// SilentEdges names the edges that may serve another version than that of View.
 	SilentEdges []string
 }
@@ -27,6 +33,8 @@ type Config struct {
 // Survey holds what the checks of all APIs share.
 type Survey struct {
 	Config
+	// Explain calls the Tracer until the context of NewSurvey ends.
+	Explain Explainer
 	// methods limits the requests by their keys, unless it is empty.
 	methods []string
 	labels  *labels
@@ -47,8 +55,14 @@ func (s *Survey) IsVisible(r *statev1.Record) bool {
 }
 
 // NewSurvey reads the APIs and the callers of a project. The request can limit the methods and the clients.
-func NewSurvey(cfg Config, req *adminv1.CheckRequest) *Survey {
+func NewSurvey(ctx context.Context, cfg Config, req *adminv1.CheckRequest) *Survey {
 	s := &Survey{Config: cfg, methods: req.GetMethods()}
+	s.Explain = func(question *adminv1.ExplainConnectionRequest) (*adminv1.ExplainConnectionResponse, error) {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		return cfg.Tracer.Explain(ctx, question)
+	}
 	s.labels = newLabels(s)
 	s.network = newNetwork(s)
 	s.listenerRules = sync.OnceValue(s.readListenerRules)

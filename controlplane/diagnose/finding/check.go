@@ -36,7 +36,7 @@ type check struct {
 // Check returns the access to one page of APIs, and the findings about them. The first page also has the findings that
 // concern no single API. A request for only some methods or clients yields no findings.
 func Check(ctx context.Context, project Project, req *adminv1.CheckRequest) (*adminv1.CheckResponse, error) {
-	c := &check{Survey: access.NewSurvey(project.Config, req), editedSince: project.EditedSince}
+	c := &check{Survey: access.NewSurvey(ctx, project.Config, req), editedSince: project.EditedSince}
 	c.warnings = sync.OnceValue(c.readWarnings)
 
 	chosen := slices.DeleteFunc(slices.Clone(c.APIs), func(a *access.API) bool {

@@ -53,9 +53,7 @@ type garbler struct {
 }
 
 func (g garbler) Check(ctx context.Context, req *adminv1.CheckRequest, _ ...grpc.CallOption) (*adminv1.CheckResponse, error) {
-	survey := access.Config{View: g.view, Explain: func(q *adminv1.ExplainConnectionRequest) (*adminv1.ExplainConnectionResponse, error) {
-		return g.Explain(ctx, q)
-	}}
+	survey := access.Config{View: g.view, Tracer: g}
 	return finding.Check(ctx, finding.Project{Config: survey, EditedSince: apigateway.EditedSince}, req)
 }
 

@@ -23,16 +23,6 @@ func (a *server) Check(ctx context.Context, req *adminv1.CheckRequest) (*adminv1
 	if err != nil {
 		return nil, err
 	}
-	survey := access.Config{
-		View:    v,
-		Account: account,
-		Explain: func(question *adminv1.ExplainConnectionRequest) (*adminv1.ExplainConnectionResponse, error) {
-			if err := ctx.Err(); err != nil {
-				return nil, err
-			}
-			return tracer.Explain(ctx, question)
-		},
-		SilentEdges: silentEdges,
-	}
+	survey := access.Config{View: v, Account: account, Tracer: tracer, SilentEdges: silentEdges}
 	return finding.Check(ctx, finding.Project{Config: survey, EditedSince: a.cfg.EditedSince}, req)
 }
