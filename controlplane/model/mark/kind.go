@@ -37,13 +37,13 @@ func (k Kind) IsRoutine() bool {
 	return k == DeprecatedRuntime || k == FunctionSandbox || k == ResourcePolicy
 }
 
-// Descriptions says for each kind what remains unchecked, in the Markdown of docs/reference/strict.md.
+// Descriptions says for each kind what remains unchecked, in the Markdown of docs/reference/gaps.md.
 var Descriptions = map[Kind]string{
 	Authentication: "`postern dev` does not check whether you may create or change resources. The gap is reported for each " +
 		"stack. To test a deployment's permissions, use [a cluster with authentication](identity.md).",
 	BackendAddress: "An integration can call this machine or its private network, directly or through [a load balancer's " +
 		"configured address](apigateway.md#vpc-links). A JWT authorizer can use [a " +
-		"stand-in](jwt.md#local-and-private-issuers) for its issuer.",
+		"stand-in](jwt.md) for its issuer.",
 	BucketCondition: "A bucket's `Deny` does not deny if it tests a condition key that Postern does not set, such as " +
 		"`s3:ExistingObjectTag`.",
 	CertificateValidation: "A requested certificate is issued without proof that you control its names.",
@@ -60,7 +60,7 @@ var Descriptions = map[Kind]string{
 		"and runs on the machine's architecture. An invocation during an update runs the new code, where AWS runs the old code.",
 	HealthCheckTarget: "A [health check](health-checks.md) monitors an endpoint or a metric that Postern does not simulate.",
 	InstanceCalls: "Programs at an instance reach AWS's services even if the VPC has no path to them, which only [some " +
-		"gates](../concepts.md#aws-calls-of-servers) report. The instance's role is checked only on a cluster with" +
+		"gates](findings.md) report. The instance's role is checked only on a cluster with" +
 		" authentication.",
 	LeftOut:     "`--skip-unknown` leaves a resource out of a stack.",
 	NoEffect:    "A resource relies on [a setting without effect](#settings-without-effect).",
@@ -73,7 +73,7 @@ var Descriptions = map[Kind]string{
 		"deny.",
 	ServiceEndpoint: "The policy and the security groups of a VPC endpoint for a service such as S3 or STS restrict only [the " +
 		"calls of deployed functions](lambda.md#a-functions-own-calls). Only [outages](outages.md) stop the calls " +
-		"of other programs, and a policy is [a doubt](../concepts.md#aws-calls-of-servers).",
+		"of other programs, and a policy is [a doubt](findings.md).",
 	StageLimit: "A stage's rate or burst limit can exceed the account's, which is `--account-limit` or else AWS's default." +
 		" AWS may refuse such a limit.",
 	UncheckedPrimary: "A [primary record](route53.md#routing-policies) needs a health check. `EvaluateTargetHealth` detects each" +

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -13,16 +14,19 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the generated tables in the manual")
 
-// TestManual checks the tables that are generated from the marks.
+// TestManual checks the generated tables of docs/reference/gaps.md.
 func TestManual(t *testing.T) {
-	wantTable(t, "compatibility.md", "irrelevant settings", irrelevantTable())
-	wantTable(t, "strict.md", "kinds of gaps", kindTable())
-	wantTable(t, "strict.md", "settings without effect", gapTable())
+	wantTable(t, "leniencies", leniencyTable(t))
+	wantTable(t, "resource types", resourceTypeTable(t))
+	wantTable(t, "irrelevant settings", irrelevantTable())
+	wantTable(t, "kinds of gaps", kindTable())
+	wantTable(t, "settings without effect", gapTable())
 }
 
 // wantTable compares a table with the lines between the comment that names it and the next blank line.
-func wantTable(t *testing.T, page, name string, rows []string) {
+func wantTable(t *testing.T, name string, rows []string) {
 	t.Helper()
+	const page = "gaps.md"
 	path := filepath.Join(moduleRoot, "docs/reference", page)
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -47,6 +51,60 @@ func wantTable(t *testing.T, page, name string, rows []string) {
 }
 
 func row(cells ...string) string { return "| " + strings.Join(cells, " | ") + " |" }
+
+// declaredNames returns the first group of each match in the source files that the glob selects, sorted. It reads
+// source files because their packages export no list of these names.
+func declaredNames(t *testing.T, glob string, declaration *regexp.Regexp) []string {
+	t.Helper()
+	paths, err := filepath.Glob(filepath.Join(moduleRoot, glob))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var names []string
+	for _, path := range paths {
+		source, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, match := range declaration.FindAllStringSubmatch(string(source), -1) {
+			names = append(names, match[1])
+		}
+	}
+	if len(names) == 0 {
+		t.Fatalf("nothing in %s matches %s", glob, declaration)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+func leniencyTable(t *testing.T) []string {
+	t.Helper()
+	kinds := declaredNames(t, "controlplane/model/leniency/*.go", regexp.MustCompile(`\bKind += "([a-z0-9-]+)"`))
+	if described := slices.Sorted(maps.Keys(leniencyTexts)); !slices.Equal(described, kinds) {
+		t.Fatalf("leniencyTexts describes %v, but the package leniency declares %v", described, kinds)
+	}
+	rows := []string{row("warning", "without `--strict`", "with `--strict`, as on AWS"), row("---", "---", "---")}
+	for _, kind := range kinds {
+		rows = append(rows, row("`"+kind+"`", leniencyTexts[kind].lenient, leniencyTexts[kind].strict))
+	}
+	return rows
+}
+
+// resourceTypeTable lists the types in types.json, which the package resource generates from its table of types.
+func resourceTypeTable(t *testing.T) []string {
+	t.Helper()
+	mapKey := regexp.MustCompile(`(?m)^"AWS::(\w+::\w+)":`)
+	types := map[string][]string{}
+	for _, fullName := range declaredNames(t, "controlplane/emulator/cloudformation/resource/types.json", mapKey) {
+		service, name, _ := strings.Cut(fullName, "::")
+		types[service] = append(types[service], "`"+name+"`")
+	}
+	rows := []string{row("service", "types"), row("---", "---")}
+	for _, service := range slices.Sorted(maps.Keys(types)) {
+		rows = append(rows, row("`AWS::"+service+"`", strings.Join(types[service], ", ")))
+	}
+	return rows
+}
 
 func irrelevantTable() []string {
 	var titles []string

@@ -7,7 +7,7 @@
 //     implemented in part is both effective and a gap.
 //
 // TestEveryFieldIsMarked fails for a field without a mark. `postern warnings`, the doubts of gates, the warnings in
-// responses and the tables in docs/reference/compatibility.md and strict.md all come from the marks.
+// responses and the tables in docs/reference/gaps.md all come from the marks.
 package mark
 
 //go:generate go test -run TestManual . -update
