@@ -2,6 +2,8 @@ package controlplane
 
 import (
 	"context"
+	"runtime"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -18,8 +20,15 @@ import (
 // BenchmarkWrite reports the allocations of a durable write, summed over three nodes and the gRPC client. As in
 // make bench-cluster, 64 clients are spread over the nodes, and the table of stored responses is full. With -short,
 // the table starts empty.
+//
+// The figures are medians over rounds of 1,000 writes. A mean would include periodic work, such as hashing the state,
+// whose share depends on the machine's speed. Use -benchtime 20x for 20 rounds.
 func BenchmarkWrite(b *testing.B) {
-	const clients, storedResponses = 64, 50_000
+	const (
+		clients         = 64
+		writesPerRound  = 1000
+		storedResponses = 50_000
+	)
 	var gateways []apigatewayv1.ApiGatewayClient
 	for _, node := range startTrio(b, nil).nodes {
 		conn, err := channel.ToCluster(node.cfg.API.Addr().String(), insecure.NewCredentials())
@@ -40,7 +49,7 @@ func BenchmarkWrite(b *testing.B) {
 		apis = append(apis, api.GetId())
 	}
 	var serial atomic.Int64
-	write := func(b *testing.B, count int) {
+	write := func(count int) {
 		last := serial.Load() + int64(count)
 		var writers sync.WaitGroup
 		for i, api := range apis {
@@ -59,10 +68,19 @@ func BenchmarkWrite(b *testing.B) {
 		writers.Wait()
 	}
 	if !testing.Short() {
-		write(b, storedResponses)
+		write(storedResponses)
 	}
-	b.Run("64 clients", func(b *testing.B) {
-		b.ReportAllocs()
-		write(b, b.N)
-	})
+	var objects, bytes []uint64
+	for b.Loop() {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		write(writesPerRound)
+		runtime.ReadMemStats(&after)
+		objects = append(objects, after.Mallocs-before.Mallocs)
+		bytes = append(bytes, after.TotalAlloc-before.TotalAlloc)
+	}
+	for unit, rounds := range map[string][]uint64{"allocs/write": objects, "B/write": bytes} {
+		slices.Sort(rounds)
+		b.ReportMetric(float64(rounds[len(rounds)/2])/writesPerRound, unit)
+	}
 }
