@@ -45,6 +45,7 @@ import (
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
+	forwardingv1 "github.com/posternhq/postern/proto/postern/forwarding/v1"
 	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
 	ramv1 "github.com/posternhq/postern/proto/postern/ram/v1"
 	route53v1 "github.com/posternhq/postern/proto/postern/route53/v1"
@@ -256,6 +257,7 @@ func (s *Server) registerServices() {
 		sealingKeys:   s.sealingKeys,
 		certificates:  s.cfg.Identity.Certificates,
 	})
+	forwardingv1.RegisterForwardingServer(s.rpc, s.rpc.ForwardingServer(s.guard.Unary))
 	syncv1.RegisterEdgeSyncServer(s.rpc, s.publisher)
 	syncv1.RegisterServiceRelayServer(s.rpc, s.relay)
 }

@@ -31,6 +31,7 @@ import (
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
+	forwardingv1 "github.com/posternhq/postern/proto/postern/forwarding/v1"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
@@ -209,6 +210,9 @@ func (n *node) serveStream(method string, s grpc.ServerStream) error {
 	case clusterv1.Peer_ReportPlaces_FullMethodName:
 		stream := &grpc.GenericServerStream[clusterv1.ReportPlacesRequest, clusterv1.ReportPlacesResponse]{ServerStream: s}
 		return n.barrier.ReportPlaces(stream)
+	case forwardingv1.Forwarding_Write_FullMethodName:
+		stream := &grpc.GenericServerStream[forwardingv1.WriteRequest, forwardingv1.WriteResponse]{ServerStream: s}
+		return n.rpc.ForwardingServer(nil).Write(stream)
 	}
 	return status.Errorf(codes.Unimplemented, "a simulated node has no %s", method)
 }

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/internal/sched"
@@ -63,7 +65,7 @@ func (s *Server) forward(ctx context.Context, m *method, req any, info *grpc.Una
 		if !s.cfg.Leadership.IsLeader() {
 			return nil, ErrNotLeader
 		}
-		if m.appliesOnce() {
+		if m.appliesOnce() && !isStreamed(ctx) {
 			envelope.SetHeader(ctx, headerOnce, "1")
 		}
 		return handler(ctx, req)
@@ -112,20 +114,27 @@ func (s *Server) peer(ctx context.Context, address string) grpc.ClientConnInterf
 	return conn
 }
 
-// forwardedMetadata returns the metadata to send to the leader, which excludes the keys that belong to
-// HTTP/2 or gRPC.
+// forwardedMark is the value of envelope.Forwarded.
+var forwardedMark = []string{"1"}
+
+// isTransportKey reports whether a metadata key belongs to HTTP/2 or gRPC, and is therefore not forwarded.
+func isTransportKey(key string) bool {
+	switch key {
+	case "content-type", "user-agent", "grpc-timeout", "grpc-accept-encoding":
+		return true
+	}
+	return strings.HasPrefix(key, ":")
+}
+
+// forwardedMetadata returns the metadata of a unary call to the leader.
 func forwardedMetadata(incoming metadata.MD) metadata.MD {
 	out := make(metadata.MD, len(incoming)+1)
 	for key, values := range incoming {
-		switch key {
-		case "content-type", "user-agent", "grpc-timeout":
-		default:
-			if key[0] != ':' {
-				out[key] = values
-			}
+		if !isTransportKey(key) {
+			out[key] = values
 		}
 	}
-	out[envelope.Forwarded] = []string{"1"}
+	out[envelope.Forwarded] = forwardedMark
 	return out
 }
 
@@ -155,13 +164,15 @@ func (s *Server) attempt(
 	}
 	var header metadata.MD
 	reply := m.reply.New().Interface()
-	asking, answered := s.whileLeading(ctx, address)
-	defer answered()
-	err = conn.Invoke(metadata.NewOutgoingContext(asking, forwardedMetadata(incoming)), info.FullMethod, req, reply, grpc.Header(&header))
-	delete(header, "content-type")
-	if len(header.Get(headerOnce)) > 0 {
-		delete(header, headerOnce)
-		s.knowOnce.Store(address, true)
+	err = errNotStreamed
+	if stream, ok := s.streams.Load(address); ok && m.appliesOnce() {
+		header, err = stream.(*followerStream).invoke(ctx, info.FullMethod, incoming, req.(proto.Message), reply)
+	}
+	if errors.Is(err, errNotStreamed) {
+		header, err = s.invokeUnary(ctx, address, conn, info.FullMethod, incoming, req, reply)
+		s.forwardedUnary.Inc()
+	} else {
+		s.forwardedOnStream.Inc()
 	}
 	_, repeatable = s.knowOnce.Load(address)
 	repeatable = repeatable && len(incoming.Get(envelope.Invocation)) > 0
@@ -169,13 +180,29 @@ func (s *Server) attempt(
 		// SetHeader fails only if the headers were already sent, which no unary handler does.
 		_ = grpc.SetHeader(ctx, header)
 	}
-	if err != nil && errors.Is(context.Cause(asking), errSuperseded) {
-		return nil, repeatable, errSuperseded
-	}
 	if err != nil {
 		return nil, repeatable, broken(err)
 	}
 	return reply, repeatable, nil
+}
+
+// invokeUnary forwards a call to the leader at address as a unary call, and returns the headers of the response.
+func (s *Server) invokeUnary(
+	ctx context.Context, address string, conn grpc.ClientConnInterface, method string, md metadata.MD, req, reply any,
+) (header metadata.MD, err error) {
+	ctx, cancel := s.whileLeading(ctx, address)
+	defer cancel()
+	err = conn.Invoke(metadata.NewOutgoingContext(ctx, forwardedMetadata(md)), method, req, reply, grpc.Header(&header))
+	delete(header, "content-type")
+	if len(header[headerOnce]) > 0 {
+		delete(header, headerOnce)
+		s.knowOnce.Store(address, true)
+		s.openStream(address, conn)
+	}
+	if err != nil && errors.Is(context.Cause(ctx), errSuperseded) {
+		return header, errSuperseded
+	}
+	return header, err
 }
 
 // broken returns errBroken if err means that the connection to the leader failed during a call, which

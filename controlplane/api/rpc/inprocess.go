@@ -47,13 +47,18 @@ func (c inProcess) Invoke(ctx context.Context, name string, args, reply any, opt
 	if err != nil {
 		// Convert the error to a plain gRPC status, so that in-process callers see the same error as
 		// callers over the network.
-		if st, ok := status.FromError(err); ok {
-			return st.Err()
-		}
-		return status.FromContextError(err).Err()
+		return statusOf(err).Err()
 	}
 	proto.Merge(reply.(proto.Message), resp.(proto.Message))
 	return nil
+}
+
+// statusOf returns the status that a gRPC server sends for a handler's error.
+func statusOf(err error) *status.Status {
+	if st, ok := status.FromError(err); ok {
+		return st
+	}
+	return status.FromContextError(err)
 }
 
 // NewStream implements grpc.ClientConnInterface.

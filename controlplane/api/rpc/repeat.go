@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
@@ -74,13 +75,15 @@ func (s *Server) identified(md metadata.MD) metadata.MD {
 	if len(md.Get(envelope.Invocation)) > 0 {
 		return md
 	}
-	md = md.Copy()
 	var id [16]byte
 	if _, err := io.ReadFull(s.cfg.Rand, id[:]); err != nil {
 		// Panic rather than continue without a random ID. Two writes with the same invocation ID would be
 		// deduplicated, so one would get the other's response.
 		panic(fmt.Sprintf("random source: %v", err))
 	}
-	md.Set(envelope.Invocation, hex.EncodeToString(id[:]))
-	return md
+	// The copy may share the values, because the metadata of a call is never modified.
+	identified := make(metadata.MD, len(md)+1)
+	maps.Copy(identified, md)
+	identified[envelope.Invocation] = []string{hex.EncodeToString(id[:])}
+	return identified
 }

@@ -87,6 +87,10 @@ type Server struct {
 	// knowOnce is the set of addresses of the nodes that are known to deduplicate writes, because they have
 	// sent headerOnce.
 	knowOnce sync.Map
+	// streams holds the *followerStream to each address.
+	streams sync.Map
+
+	forwardedUnary, forwardedOnStream prometheus.Counter
 }
 
 type service struct {
@@ -126,8 +130,13 @@ func New(cfg Config) *Server {
 			Buckets: prometheus.ExponentialBuckets(0.0005, 2, 14),
 		}, []string{"method"}),
 	}
+	forwarded := prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "postern_rpc_forwarded_total", Help: "Attempts to forward a call to the leader, by transport.",
+	}, []string{"transport"})
+	s.forwardedUnary = forwarded.WithLabelValues("unary")
+	s.forwardedOnStream = forwarded.WithLabelValues("stream")
 	if cfg.Registerer != nil {
-		cfg.Registerer.MustRegister(s.requests, s.seconds)
+		cfg.Registerer.MustRegister(s.requests, s.seconds, forwarded)
 	}
 	s.chain = s.handle
 	return s
