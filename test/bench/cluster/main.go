@@ -44,6 +44,7 @@ var errUsage = errors.New("bad usage")
 type options struct {
 	rounds  int
 	turn    time.Duration
+	warmUp  int
 	clients []int
 	fronts  []string
 	apis    []int
@@ -91,6 +92,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	only := flags.String("only", strings.Join(names, ","), "`experiments`, with commas between them")
 	flags.IntVar(&o.rounds, "rounds", 5, "how many turns each contender takes")
 	flags.DurationVar(&o.turn, "turn", 3*time.Second, "how long a turn with writes is")
+	flags.IntVar(&o.warmUp, "warm-up", storedResponses, "writes: how many writes each contender takes before the first turn")
 	clients := flags.String("clients", "1,64,256", "writes: `numbers` of clients that write at the same time")
 	fronts := flags.String("fronts", "grpc,aws", "writes: `interfaces` of Postern that clients call")
 	apis := flags.String("apis", "100,1000,10000", "policy: `numbers` of APIs; scale uses the lowest, and restart the highest")
@@ -120,6 +122,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	}
 	if *serve != "" {
 		return serveAs(ctx, strings.Split(*serve, ","))
+	}
+	if o.warmUp < 0 {
+		return bad("-warm-up %d: want 0 or more", o.warmUp)
 	}
 	var err error
 	if o.clients, err = numbers(*clients); err != nil {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,10 +29,14 @@ func measureWrites(ctx context.Context, l *lab, o options) (*table, error) {
 	}
 	var all []writable
 	for _, c := range running {
+		fmt.Fprintf(l.stderr, "writes, warming up with %d writes: %s\n", o.warmUp, c.name())
+		if err := warmUp(ctx, c, o.warmUp); err != nil {
+			return nil, fmt.Errorf("warm up %s: %w", c.name(), err)
+		}
 		all = append(all, c)
 	}
 	t := &table{
-		Title:   fmt.Sprintf("Durable writes, 3 processes, turns of %v", o.turn),
+		Title:   fmt.Sprintf("Durable writes, 3 processes, after %d writes, turns of %v", o.warmUp, o.turn),
 		Columns: []string{perSecond, p50, p99, micros, syncs, elections},
 	}
 	for round := range o.rounds {
@@ -82,6 +87,33 @@ type writable interface {
 	syncs(ctx context.Context) (float64, error)
 	// term returns the newest term. Each election starts a new term.
 	term(ctx context.Context) (float64, error)
+}
+
+// storedResponses is the number of writes that fill Postern's table of stored responses. From then on, each write
+// also deletes a response, so earlier writes are cheaper than those of a cluster under lasting load.
+const storedResponses = 50_000
+
+// warmUp makes count writes that are not measured.
+func warmUp(ctx context.Context, c writable, count int) error {
+	const clients = 64
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	writes, done, err := c.writers(ctx, "grpc", clients)
+	if err != nil {
+		return err
+	}
+	defer done()
+	errs := make([]error, clients)
+	var writers sync.WaitGroup
+	for i, write := range writes {
+		writers.Go(func() {
+			for n := i; n < count && errs[i] == nil; n += clients {
+				errs[i] = write(ctx)
+			}
+		})
+	}
+	writers.Wait()
+	return cmp.Or(errs...)
 }
 
 // writeTurn makes one measurement: each client writes sequentially for the duration length.
