@@ -114,7 +114,8 @@ func TestPublicToPrivate(t *testing.T) {
 func TestCheckOfAFrontThatCannotSign(t *testing.T) {
 	t.Parallel()
 	a, _ := start(t)
-	a.deployBalancer("public-to-private/private.yaml", "public-to-private/public.yaml", signed...)
+	a.deployBalancer("public-to-private/private.yaml", "public-to-private/public.yaml",
+		"AuthorizationType: NONE", "AuthorizationType: AWS_IAM")
 	report, err := a.try("check")
 	if exitCode(err) != 2 {
 		t.Errorf("got %v, want the exit code 2", err)
