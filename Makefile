@@ -157,7 +157,7 @@ chaos: build ## all experiments on real processes, some minutes; CHAOS="-sim 1" 
 
 .PHONY: kubernetes
 kubernetes: ## the Helm chart under load, on a real Kubernetes in its own namespaces; needs root and .ci/install-kubernetes
-	$(MAKE) packages PLATFORMS=linux/amd64
+	$(MAKE) packages PLATFORMS=linux/amd64 PROFILE=off
 	$(GO) test -c -o bin/kubernetes.test ./test/kubernetes
 	test/hosts/kubernetes bin/kubernetes.test -test.v -test.timeout 15m -image bin/packages/*.image.tar
 
