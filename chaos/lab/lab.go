@@ -248,9 +248,9 @@ func (l *Lab) leaderTimeout() time.Duration {
 	return healthyLeaderTimeout
 }
 
-// retryTimeout returns how long a step is retried after the supervisor has reported the usage error err.
-func (l *Lab) retryTimeout(err error) time.Duration {
-	if strings.Contains(err.Error(), "there is no leader") {
+// retryTimeout returns how long a step is retried after the supervisor has reported a usage error.
+func (l *Lab) retryTimeout(refusal *processes.ControlError) time.Duration {
+	if refusal.NoLeader {
 		return l.leaderTimeout()
 	}
 	return roleTimeout
@@ -262,7 +262,7 @@ func (l *Lab) retryDuringElection(ctx context.Context, do func() error) error {
 	for began := time.Now(); ; {
 		err := do()
 		refusal, ok := errors.AsType[*processes.ControlError](err)
-		if err == nil || !ok || refusal.Kind != processes.Usage || time.Since(began) > l.retryTimeout(err) {
+		if err == nil || !ok || refusal.Kind != processes.Usage || time.Since(began) > l.retryTimeout(refusal) {
 			return err
 		}
 		select {

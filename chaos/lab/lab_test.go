@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/posternhq/postern/deploy/processes"
-	"github.com/posternhq/postern/internal/fault"
 )
 
 // Any command that a program runs finds the experiment's cluster, whichever cluster the user's environment
@@ -29,9 +28,8 @@ func TestEnvironment(t *testing.T) {
 }
 
 func TestStepWaitsLongerForTheLeaderOfAHealthyCluster(t *testing.T) {
-	members := []fault.Member{{Name: "n1", Role: fault.Node}}
-	_, noLeader := fault.Targets{"leader"}.Resolve(members)
-	_, misspelt := fault.Targets{"n7"}.Resolve(members)
+	noLeader := &processes.ControlError{Kind: processes.Usage, NoLeader: true}
+	misspelt := &processes.ControlError{Kind: processes.Usage}
 	ended := &activeFault{done: make(chan struct{})}
 	close(ended.done)
 	l := Lab{activeFaults: map[string]*activeFault{"1": ended}}

@@ -75,7 +75,7 @@ func Launch(ctx context.Context, cfg SupervisorConfig, command []string, report 
 			return err
 		}
 		if report(p); p.State == stateFailed && p.Member == "" {
-			failure = &ControlError{p.Kind, p.Error}
+			failure = &ControlError{Kind: p.Kind, Message: p.Error}
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 
+	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/httpguard"
 )
 
@@ -17,6 +18,8 @@ type ControlError struct {
 	// Kind is Usage or CouldNot.
 	Kind    string `json:"kind"`
 	Message string `json:"message"`
+	// NoLeader is true if the command names the leader, and the cluster has none.
+	NoLeader bool `json:"no_leader,omitempty"`
 }
 
 func (e *ControlError) Error() string { return e.Message }
@@ -29,7 +32,8 @@ const (
 )
 
 func usageError(format string, args ...any) error {
-	return &ControlError{Usage, fmt.Errorf(format, args...).Error()}
+	err := fmt.Errorf(format, args...)
+	return &ControlError{Kind: Usage, Message: err.Error(), NoLeader: errors.Is(err, fault.ErrNoLeader)}
 }
 
 // maxCommand limits the body of a command. The largest body is the HTML page of an experiment.
@@ -115,9 +119,9 @@ func writeJSON(w http.ResponseWriter, value any, err error) {
 
 func asControlError(err error) *ControlError {
 	if known, ok := errors.AsType[*ControlError](err); ok {
-		return &ControlError{known.Kind, err.Error()}
+		return &ControlError{Kind: known.Kind, Message: err.Error(), NoLeader: known.NoLeader}
 	}
-	return &ControlError{CouldNot, err.Error()}
+	return &ControlError{Kind: CouldNot, Message: err.Error()}
 }
 
 // controlServer returns the HTTP server of the commands.

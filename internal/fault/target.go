@@ -2,6 +2,7 @@ package fault
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -126,6 +127,9 @@ func (t Targets) Resolve(members []Member) ([]string, error) {
 			continue
 		}
 		found := selected(selector, members)
+		if len(found) == 0 && selector == leader {
+			return nil, fmt.Errorf("%q: %w", selector, ErrNoLeader)
+		}
 		if len(found) == 0 {
 			return nil, fmt.Errorf("%q: %s", selector, nobody(selector, members))
 		}
@@ -191,11 +195,12 @@ func (m Member) is(selector string) bool {
 	return m.Name == selector
 }
 
+// ErrNoLeader is the error for the selector "leader" while the cluster has no leader.
+var ErrNoLeader = errors.New("there is no leader now")
+
 // nobody explains why a selector matches no member.
 func nobody(selector string, members []Member) string {
 	switch {
-	case selector == leader:
-		return "there is no leader now"
 	case strings.HasPrefix(selector, edgesOf):
 		return "no edge is connected to this node now"
 	case strings.HasPrefix(selector, inZone):
