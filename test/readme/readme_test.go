@@ -101,12 +101,13 @@ func TestTour(t *testing.T) {
 	script := tour(t, "../../README.md")
 	pages := []string{
 		"guides/logs.md", "reference/apigateway.md", "guides/domains.md", "guides/functions.md", "guides/clients.md",
-		"guides/servers.md", "reference/monitoring.md", "guides/dns.md", "reference/identity.md", "reference/security.md",
+		"guides/servers.md", "reference/monitoring.md", "guides/dns.md", "reference/identity.md",
 		"reference/edge.md",
 	}
 	for _, page := range pages {
 		script += tour(t, "../../docs/"+page)
 	}
+	script += tour(t, "testdata/identity.md")
 	printed := session(t, script)
 	for want, times := range map[string]int{
 		`[{"id": 1, "type": "cat"}]`:        8, // in the README, after a change of the logs, by a domain name, by the alias, by three ways through a proxy, and signed
