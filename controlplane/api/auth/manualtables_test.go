@@ -52,6 +52,11 @@ var manualCommands = []struct{ commands, actions, note string }{
 	{"dns explain", "ExplainName", ""},
 	{"dns trace", "GetSettings ListDnsChanges FollowDnsChanges", ""},
 	{"fault", "ListDnsFaults SetDnsFault ClearDnsFaults Status", "These actions also cover outages."},
+	{
+		"chaos sweep",
+		"GetSettings EnsureClient Wait ExplainConnection SetDnsFault ListDnsFaults ClearDnsFaults ReadRequests ListFlows",
+		"",
+	},
 	{"admin peers list, admin peers check", "ListPeers", ""},
 	{"admin peers add", "AddPeer", ""},
 	{"admin peers remove", "RemovePeer", ""},
