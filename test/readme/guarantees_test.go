@@ -9,25 +9,34 @@ import (
 )
 
 var (
-	numberedHeading = regexp.MustCompile(`(?m)^## \d+\. `)
-	testsParagraph  = regexp.MustCompile(`(?s)\*\*Tests\.\*\* (.*?)\n\n`)
+	numberedHeading = regexp.MustCompile(`(?m)^## (\d+)\. `)
+	testsRow        = regexp.MustCompile(`(?m)^\| (\d+) \| (.*) \|$`)
 	codeSpan        = regexp.MustCompile("`([^`]+)`")
 )
 
-// TestGuaranteesNameExistingTests checks that each guarantee names tests, and that the named directories contain them.
+// TestGuaranteesNameExistingTests checks that the table beside the checkers names tests for each guarantee, and that
+// the named directories contain them.
 func TestGuaranteesNameExistingTests(t *testing.T) {
 	text, err := os.ReadFile("../../docs/internals/guarantees.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	guarantees := numberedHeading.FindAllString(string(text), -1)
-	paragraphs := testsParagraph.FindAllStringSubmatch(string(text), -1)
-	if len(guarantees) == 0 || len(paragraphs) != len(guarantees) {
-		t.Fatalf("the page has %d guarantees, and names tests for %d", len(guarantees), len(paragraphs))
+	const tablePath = "chaos/check/README.md"
+	table, err := os.ReadFile("../../" + tablePath)
+	if err != nil {
+		t.Fatal(err)
 	}
-	for _, paragraph := range paragraphs {
+	guarantees := numberedHeading.FindAllStringSubmatch(string(text), -1)
+	rows := testsRow.FindAllStringSubmatch(string(table), -1)
+	if len(guarantees) == 0 || len(rows) != len(guarantees) {
+		t.Fatalf("there are %d guarantees, and %s names tests for %d", len(guarantees), tablePath, len(rows))
+	}
+	for i, row := range rows {
+		if row[1] != guarantees[i][1] {
+			t.Errorf("%s lists guarantee %s in place of %s", tablePath, row[1], guarantees[i][1])
+		}
 		// Each clause has the form "`TestA` and `TestB` in `directory`".
-		for clause := range strings.SplitSeq(paragraph[1], ";") {
+		for clause := range strings.SplitSeq(row[2], ";") {
 			spans := codeSpan.FindAllStringSubmatch(clause, -1)
 			if len(spans) < 2 {
 				t.Fatalf("%q does not name both a test and a directory", clause)
@@ -36,7 +45,7 @@ func TestGuaranteesNameExistingTests(t *testing.T) {
 			source := readTestFiles(t, "../../"+dir)
 			for _, name := range spans[:len(spans)-1] {
 				if !strings.Contains(source, "\nfunc "+name[1]+"(") {
-					t.Errorf("guarantees.md names %s, which is not in %s", name[1], dir)
+					t.Errorf("%s names %s, which is not in %s", tablePath, name[1], dir)
 				}
 			}
 		}
