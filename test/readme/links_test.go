@@ -1,6 +1,7 @@
 package readme
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -17,16 +18,6 @@ var (
 
 // TestLinks checks that the files and headings exist to which the documents link.
 func TestLinks(t *testing.T) {
-	const root = "../.."
-	pages := []string{root + "/README.md", root + "/CONTRIBUTING.md", root + "/SECURITY.md", root + "/deploy/README.md", root + "/test/seed/README.md", root + "/dnsprop/dnstest/testdata/README.md"}
-	docs, err := filepath.Glob(root + "/docs/*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	parts, err := filepath.Glob(root + "/docs/*/*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	read := func(path string) string {
 		t.Helper()
 		text, err := os.ReadFile(path)
@@ -43,7 +34,7 @@ func TestLinks(t *testing.T) {
 		return all
 	}
 	seen := 0
-	for _, page := range slices.Concat(pages, docs, parts) {
+	for _, page := range markdownFiles(t) {
 		for _, m := range link.FindAllStringSubmatch(read(page), -1) {
 			if strings.Contains(m[1], "://") {
 				continue
@@ -63,4 +54,28 @@ func TestLinks(t *testing.T) {
 	if seen < 100 {
 		t.Errorf("only %d links were found", seen)
 	}
+}
+
+// markdownFiles returns the repository's Markdown files, apart from test data and installed software.
+func markdownFiles(t *testing.T) []string {
+	t.Helper()
+	const root = "../.."
+	skipped := []string{"testdata", "node_modules", ".git", ".tools"}
+	// This file is documentation, although it is among test data.
+	pages := []string{root + "/dnsprop/dnstest/testdata/README.md"}
+	err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir() && slices.Contains(skipped, entry.Name()):
+			return filepath.SkipDir
+		case !entry.IsDir() && filepath.Ext(path) == ".md":
+			pages = append(pages, path)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return pages
 }
