@@ -1,4 +1,4 @@
-// Package search looks for faults in package cluster. It consists only of tests.
+// Package search looks for bugs in package cluster. It consists only of tests.
 //
 // The search runs real nodes, with hashicorp/raft, raft-boltdb and gRPC, on a simulated network and in the virtual
 // time of testing/synctest. A seed generates a schedule: the settings of a cluster, a random subset of the kinds of
