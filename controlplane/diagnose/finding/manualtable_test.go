@@ -1,0 +1,58 @@
+package finding_test
+
+// manualEntry is a row of a table in the manual's list of findings.
+type manualEntry struct{ name, gates, meaning string }
+
+const (
+	// tracingGates follow a request's path, and report the doubts of its trace.
+	tracingGates = "check, api bench, staleness, chaos sweep"
+	// trafficGates read the requests that the edges serve.
+	trafficGates = "api bench, api rollout, staleness, chaos run"
+	// serverGates trace the AWS calls of servers.
+	serverGates = "api bench, api rollout, staleness, chaos sweep"
+)
+
+// otherDefects describes the defects that have no row in kind.go.
+var otherDefects = []manualEntry{
+	{"access-differs", "check", "The access differs from the file of `--expect`."},
+}
+
+// otherDoubts describes the doubts that are raised outside this package. An entry without a meaning also has a row in kind.go.
+var otherDoubts = []manualEntry{
+	{"propagating", "check", "Changes have not arrived everywhere within `--timeout`, so defects count as doubts."},
+
+	{"alarm-without-data", tracingGates, "A record's health check follows an alarm for whose metric Postern has no data."},
+	{"backend-certificate", tracingGates, "An integration uses HTTPS with a load balancer's own name, which no public CA certifies."},
+	{"integration-denied", tracingGates, "An AWS service refuses an integration's call for a request without a body."},
+	{"integration-unchecked", tracingGates, "The mappings fail for a request without a body, so the backend was not checked."},
+	{"invalid-event", tracingGates, "The request template of a Lambda integration yields an event that is not JSON."},
+	{"missing-handler", tracingGates, "A function's archive lacks the handler's file, its exported function, or `bootstrap`."},
+	{"rewritten-signature", tracingGates, ""},
+
+	{"authorizer-cache", trafficGates, "A cached result may have hidden a broken authorizer."},
+	{"stage-cache", trafficGates + ", chaos sweep", "A cached response may have hidden a broken backend."},
+	{"burst", trafficGates + ", chaos sweep", "Requests exceeded a throttle's rate, and passed only because of its burst."},
+	{"quota", trafficGates + ", chaos sweep", "At the rate of the run, an API key's quota runs out within an hour."},
+	{"unseen-requests", trafficGates + ", chaos sweep", "Some requests were not reported, or may have failed before an edge saw them."},
+	{"inner-errors", "api bench, api rollout, chaos sweep", "A backend's own call failed, which its response may hide."},
+	{"untraced-call", serverGates, "A program's call could not be followed to its end, or has no path on AWS."},
+	{"service-endpoint", serverGates, "A program's AWS call passes a VPC endpoint whose policy Postern does not apply to it."},
+	{"dns-profile", "staleness, chaos sweep", "The limit held under a fast DNS profile, but AWS's delays could exceed it."},
+	{"failed-requests", "staleness, chaos run", "Requests failed in the middle of a change, or without a probe that judges errors."},
+
+	{"not-from-api", "api bench", "Some responses came from a load balancer or another server instead of the API."},
+	{"other-address", "api bench", "The API's name resolves to another endpoint than the one that got the load."},
+	{"redirects", "api bench", "Some responses were redirects, which may lead to a login page or an error page."},
+
+	{"access-unknown", "api rollout", "The node's release cannot compare the access rules of two deployments."},
+	{"other-authorizer", "api rollout", "The new deployment gives an authorizer another function or other identity sources."},
+	{"weaker-authorization", "api rollout", "A method loses or changes its authorization, loses its API key, or accepts more tokens."},
+	{"wider-policy", "api rollout", "The new resource policy allows more requests."},
+
+	{"backend-calls", "chaos run", "A probe's result depends on whether some requests came from a client or from a backend."},
+	{"unfinished-requests", "chaos run", "A request had been waiting unusually long when a fault or the method was over."},
+	{"unhealthy-before", "chaos sweep", "A target or a record was unhealthy before any fault, or a standby refuses the request."},
+
+	{"same-policy", "policy bench", "The same file is given twice, so `--max-slowdown` judges no change."},
+	{"unreached-policy", "policy bench", "No request matches a resource of a policy, so its conditions were not measured."},
+}
