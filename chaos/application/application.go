@@ -6,6 +6,9 @@
 // and every call that the application's functions and servers have been seen to make.
 //
 // The package needs only the cluster's API, so it works with `postern dev` and with `postern cluster up`.
+//
+// If a path stays broken, the application survives only with evidence that it has met that path and coped, for example by
+// using a replica. A server that still has an open connection, and has never tried the lookup that would fail, proves nothing.
 package application
 
 import (

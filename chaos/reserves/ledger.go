@@ -4,6 +4,10 @@
 // A response describes only the API that sent it. This package reads the edges' feed instead, so it also sees the APIs that
 // a backend calls, and the requests of clients that a gate does not control. A Ledger judges the feed's requests. A Watch
 // reads the feed for a gate, separates other clients' traffic where it can, and has the edges check what their caches hide.
+//
+// Nothing links a backend's request to its cause, so another client's requests count too, with three exceptions: the judged
+// methods are mocks, the other client is a gate, or its requests keep their rate after this gate has stopped sending. A
+// backend's stopped connection or failed lookup of an API's name raises a doubt whatever the gate's limit on errors is.
 package reserves
 
 import (

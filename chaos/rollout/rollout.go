@@ -5,6 +5,9 @@
 // reads the edges' counts through GetCanaryCounts. The stage's own deployment changes only in the final,
 // atomic promotion. A rollout that is killed therefore leaves at most the current step's share of requests
 // on the new deployment, and the next rollout finds everything that it needs in the canary.
+//
+// A changed authorizer or validator changes the methods that use it, and a changed model changes every method with a request
+// model. A change of the resource policy, a gateway response or a setting of the API changes every method.
 package rollout
 
 import (

@@ -1,5 +1,9 @@
 // Package verdict computes the outcome of a run from its journal and the verdicts on the guarantees. The
 // terminal, the report, the journal, the JUnit file and the exit code all show this outcome.
+//
+// A run has tested nothing unless each fault hit something and lasted a second, and a guarantee, a probe or one of the user's
+// programs checked its effect. Kills, restarts, transfers and changes of the nodes need no duration. A fault that acts on
+// single requests may be shorter if one of the user's probes ran during it.
 package verdict
 
 import (
