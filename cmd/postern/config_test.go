@@ -82,8 +82,9 @@ func TestPrecedence(t *testing.T) {
 	}
 }
 
-// TestHelpTeaches checks that the help of every user-facing command has an example.
+// TestHelpTeaches checks that the help of every user-facing command has an example near its beginning.
 func TestHelpTeaches(t *testing.T) {
+	const maxIntroWords = 90
 	c := &commands{}
 	parser, err := cli.Parser(c)
 	if err != nil {
@@ -94,8 +95,12 @@ func TestHelpTeaches(t *testing.T) {
 	visit = func(n *kong.Node) {
 		if n.Leaf() && n.Type == kong.CommandNode && !n.Hidden {
 			leaves++
-			if !strings.Contains(n.Detail, "Example") || !strings.Contains(n.Detail, "postern ") {
+			intro, examples, _ := strings.Cut(n.Detail, "Example")
+			if !strings.Contains(examples, "postern ") {
 				t.Errorf("`postern %s --help` shows no example", n.Path())
+			}
+			if words := len(strings.Fields(intro)); words > maxIntroWords {
+				t.Errorf("`postern %s --help` has %d words before its examples, want at most %d", n.Path(), words, maxIntroWords)
 			}
 		}
 		for _, child := range n.Children {

@@ -85,7 +85,7 @@ type dnsCommands struct {
 func (commands) Help() string {
 	return `Start with one of these:
   postern dev                       # run a cluster for your own AWS clients
-  postern check -- COMMAND          # deploy a project, and find its mistakes
+  postern check -- COMMAND          # deploy a project, and find its defects
   postern vpc why VPC URL           # find where one request stops
   postern chaos run leader-killed   # break a cluster under load
   postern policy bench              # measure how fast policies are evaluated

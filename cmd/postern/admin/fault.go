@@ -31,7 +31,13 @@ type faultSetCmd struct {
 
 // Help is shown by `postern admin fault set --help`.
 func (faultSetCmd) Help() string {
-	return `These faults affect DNS changes that are committed while the fault is active, but not changes already in flight:
+	return `Examples:
+  postern admin fault set dns-lost --name API-VPCE.execute-api.us-west-2.amazonaws.com
+  postern admin fault set dns-lag --place ns3 --lag 5m
+  postern admin fault set dns-down --place ns2 --for 10m
+  postern admin fault set eni-late --lag 30s --place us-west-2a
+
+These faults affect DNS changes that are committed while the fault is active, but not changes already in flight:
 
   dns-lost      a change never arrives, until the API is deployed or associated again
   dns-reorder   changes take effect in the order in which they arrive, so a name that is removed and added again may stay absent
@@ -45,13 +51,7 @@ These faults affect all answers of the name servers while they are active:
 This fault affects VPC endpoints that are created, or given a subnet, while it is active. To select a region, pass its
 zone, execute-api.REGION.amazonaws.com, as --zone:
 
-  eni-late      the endpoint's names resolve, but its network interfaces accept no connections until --lag later
-
-Examples:
-  postern admin fault set dns-lost --name API-VPCE.execute-api.us-west-2.amazonaws.com
-  postern admin fault set dns-lag --place ns3 --lag 5m
-  postern admin fault set dns-down --place ns2 --for 10m
-  postern admin fault set eni-late --lag 30s --place us-west-2a`
+  eni-late      the endpoint's names resolve, but its network interfaces accept no connections until --lag later`
 }
 
 // Validate is called by kong.

@@ -26,9 +26,19 @@ type Logs struct {
 
 // Help is shown by `postern logs --help`.
 func (Logs) Help() string {
-	return `Shows the logs of a stage's latest requests, from all edges. The access log uses the stage's own format, and the
-execution log explains each response step by step. As on AWS, the stage's settings determine what is logged. These
-commands enable both logs without a new deployment:
+	return `Shows the logs of a stage's latest requests, from all edges. The access log uses the stage's own format, and
+the execution log explains each response step by step.
+
+Examples:
+  postern logs orders/prod
+  postern logs orders/prod --follow --status 5xx
+  postern logs abcde12345/prod --request-id 8a7d6c5e-1f2a-4b3c-9d8e-7f6a5b4c3d2e
+  postern logs orders/prod -o json | jq -r 'select(.log == "calls").message'
+
+An edge keeps the last 100 requests of each stage in memory, and more while --follow is running. To keep all requests
+in a file, use postern edge --api-log.
+
+As on AWS, the stage's settings determine what is logged. These commands enable both logs without a new deployment:
 
   aws iam create-role --role-name logs --assume-role-policy-document \
     '{"Version":"2012-10-17","Statement":{"Effect":"Allow","Principal":{"Service":"apigateway.amazonaws.com"},"Action":"sts:AssumeRole"}}'
@@ -37,16 +47,7 @@ commands enable both logs without a new deployment:
   aws apigateway update-stage --rest-api-id ID --stage-name prod --patch-operations \
     'op=replace,path=/*/*/logging/loglevel,value=INFO' 'op=replace,path=/*/*/logging/dataTrace,value=true' \
     'op=replace,path=/accessLogSettings/destinationArn,value=arn:aws:logs:us-west-2:123456789012:log-group:calls' \
-    'op=replace,path=/accessLogSettings/format,value=$context.requestId $context.status $context.path'
-
-An edge keeps the last 100 requests of each stage in memory, and more while --follow is running. To keep all requests
-in a file, use postern edge --api-log.
-
-Examples:
-  postern logs orders/prod
-  postern logs orders/prod --follow --status 5xx
-  postern logs abcde12345/prod --request-id 8a7d6c5e-1f2a-4b3c-9d8e-7f6a5b4c3d2e
-  postern logs orders/prod -o json | jq -r 'select(.log == "calls").message'`
+    'op=replace,path=/accessLogSettings/format,value=$context.requestId $context.status $context.path'`
 }
 
 // followEvery is how often --follow polls the edges for new log lines.

@@ -70,15 +70,13 @@ func (c *placesRemoveCmd) Run(ctx context.Context, g *cli.Globals) error {
 type placesConfirmCmd struct{ cli.Client }
 
 func (placesConfirmCmd) Help() string {
-	return `A cluster that replaces another cluster cannot know which edges and DNS servers still serve the old configuration.
-The placeholder unlisted~restore therefore blocks every wait. This command removes the placeholder. Run it only if:
+	return `After a restore, the placeholder unlisted~restore blocks every wait, because edges and DNS servers may still
+serve the old configuration. This command removes the placeholder, if there is one. Run it only if:
 
-  1. Every node of the old cluster has stopped for good.
-  2. Every edge and DNS server is ready in postern status, or has stopped for good.
+  1. Every node of the old cluster has stopped permanently.
+  2. Every edge and DNS server is ready in postern status, or has stopped permanently.
 
 Postern cannot check these conditions. If one is false, a wait can succeed while an edge admits a revoked caller.
-A listed process that has not reached this cluster still blocks waits until you remove it, or until it expires.
-The command also succeeds if there is nothing to confirm.
 
 Example:
   postern admin places confirm`

@@ -28,23 +28,13 @@ type snapshotRestoreCmd struct {
 	Keys  string   `help:"The old nodes' --keys directory, such as keys/node, or their data directory if they had no --keys. Its keys, and any content that the backup lacks, are copied to the new node." placeholder:"DIR" type:"existingdir"`
 	Seen  uint64   `help:"Begin above this version, such as the last version of an earlier restore." placeholder:"VERSION"`
 
-	MaxStaleness time.Duration `help:"Confirm in advance that the old nodes have stopped for good, and that every edge and DNS server has a --max-staleness of at most this time. Waits then block for this long, and need no postern admin places confirm. Use the same value on all nodes." placeholder:"DURATION"`
+	MaxStaleness time.Duration `help:"Confirm in advance that the old nodes have stopped permanently, and that every edge and DNS server has a --max-staleness of at most this time. Waits then block for this long, and need no postern admin places confirm. Use the same value on all nodes." placeholder:"DURATION"`
 }
 
 // Help is shown by `postern admin snapshot restore --help`.
 func (snapshotRestoreCmd) Help() string {
 	return fmt.Sprintf(`Starts a new cluster from a saved state, after the old cluster is lost or to undo an otherwise irreversible change.
 Stop all old nodes first, and never start them again.
-
-The new cluster cannot know which edges and DNS servers still serve the old configuration. No postern wait succeeds
-until you have checked that, and have run postern admin places confirm.
-
-The data directory needs the old cluster's ca.pem, pki/ca.key and pki/sealing.key. Without them, access keys do not
-work, and edges and DNS servers do not trust the new nodes. Copy the files yourself, or use --keys. The new cluster's
-versions begin at %d or more. Edges and DNS servers follow the latest restore as soon as they reach it.
-
-Two restored clusters can use the same version numbers. To prevent that, pass the last version of the earlier cluster
-with --seen. Edges and DNS servers of releases before 1.2.0 need this to follow a second restore.
 
 Examples:
   postern admin snapshot restore monday.snapshot --data /var/lib/postern --keys /old/data
@@ -53,7 +43,17 @@ Examples:
 
   # three nodes at once: run this with the same file, --peers and --max-staleness on each, with its own --id
   postern admin snapshot restore monday.snapshot --data /var/lib/postern --id n2 \
-    --peers n1=10.20.1.10:4781,n2=10.20.2.10:4781,n3=10.20.3.10:4781`, fsm.RestoreIndex(0))
+    --peers n1=10.20.1.10:4781,n2=10.20.2.10:4781,n3=10.20.3.10:4781
+
+The data directory needs the old cluster's ca.pem, pki/ca.key and pki/sealing.key. Without them, access keys do not
+work, and edges and DNS servers do not trust the new nodes. Copy the files yourself, or use --keys. The new cluster's
+versions begin at %d or more. Edges and DNS servers follow the latest restore as soon as they reach it.
+
+The new cluster cannot know which edges and DNS servers still serve the old configuration. No postern wait succeeds
+until you have checked that, and have run postern admin places confirm.
+
+Two restored clusters can use the same version numbers. To prevent that, pass the last version of the earlier cluster
+with --seen.`, fsm.RestoreIndex(0))
 }
 
 func (c *snapshotRestoreCmd) Run(_ context.Context, g *cli.Globals) error {
@@ -141,7 +141,7 @@ func (c *snapshotRestoreCmd) Run(_ context.Context, g *cli.Globals) error {
 func (c *snapshotRestoreCmd) warnOfOldProcesses(g *cli.Globals, bound time.Duration) {
 	cli.Fprintf(g.Stderr, "warning: until they reach a new node, edges and DNS servers serve the old cluster's configuration.\n")
 	if bound > 0 {
-		cli.Fprintf(g.Stderr, "Waits block for the cluster's first %v. They then assume that the old nodes have stopped for good, "+
+		cli.Fprintf(g.Stderr, "Waits block for the cluster's first %v. They then assume that the old nodes have stopped permanently, "+
 			"and that no edge or DNS server has a longer --max-staleness.\n", bound)
 		return
 	}

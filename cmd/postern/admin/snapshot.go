@@ -42,18 +42,19 @@ type snapshotSaveCmd struct {
 
 // Help is shown by `postern admin snapshot save --help`.
 func (snapshotSaveCmd) Help() string {
-	return `The file contains everything written so far: APIs, networks, DNS records, identities, settings, the audit log, objects
-and the code of functions. If no node has an intact copy of some content, the file is saved without that content, and
-the exit code is 1. Secret access keys in the file are encrypted with pki/sealing.key from the nodes' data
-directories. Back up that key as well, together with ca.pem and pki/ca.key.
-
-With --data, the command reads the disk of a node whose cluster is gone. Use the node that stopped last, because the
-other nodes may lack writes.
+	return `Saves the cluster's whole state, including objects and the code of functions. Secret access keys in the file
+are encrypted with pki/sealing.key from the nodes' data directories. Back up that key as well, together with ca.pem
+and pki/ca.key.
 
 Examples:
   postern admin snapshot save monday.snapshot
   postern admin snapshot save - | gzip > monday.snapshot.gz
-  postern admin snapshot save rescued.snapshot --data /var/lib/postern`
+  postern admin snapshot save rescued.snapshot --data /var/lib/postern
+
+If no node has an intact copy of some content, the file is saved without that content, and the exit code is 1.
+
+With --data, the command reads the disk of a node whose cluster is gone. Use the node that stopped last, because the
+other nodes may lack writes.`
 }
 
 func (c *snapshotSaveCmd) Run(ctx context.Context, g *cli.Globals) error {

@@ -25,29 +25,20 @@ type Status struct {
 
 // Help is shown by `postern status --help`.
 func (Status) Help() string {
-	return `Shows the latest version (the Raft index of the last write), the leader, and the cluster's ID, which is new after
-every restore. For each place (an edge, a name server or a resolver), it shows the acknowledged version and the lag in versions.
-Faults of name servers are listed in the
-syntax of postern fault add, and postern fault list shows how long they last. Under postern cluster, fault list shows
-only the faults that the supervisor has set; postern fault clear ends all faults.
-
-STATE is ready, starting, unreachable, unknown, nacked or degraded. A nacked place rejected some resources, which are
-listed with the reasons. A degraded place serves requests but has another problem, such as a cache that it cannot write.
-REASON also says why a place is behind, for example because a DNS change was lost. Suggested fixes follow the table.
-If a node refuses a process, REASON says why. A refused process without a place is listed for ten minutes.
-
-PROBLEM appears if a node's disk rejects writes, its state has diverged from the leader's, or it lacks the content of
-objects or functions. postern doctor suggests a fix.
-
-If there is no leader, the exit code is 1, and the command shows what the responding node knows: the nodes and their
-addresses, which nodes are reachable, and its own version. The places keep serving, but their state is unknown.
-An unknown version is followed by the last known version and its age.
+	return `Shows the leader, the latest version (the Raft index of the last write), and the version and lag of each
+place: an edge, a name server or a resolver. Problems are listed with their reasons and suggested fixes.
 
 Examples:
   postern status
   postern status --api http://127.0.0.1:4780,http://127.0.0.1:4880    # the first that can be reached
   postern status --ready                                              # health check of a container
-  postern status -o json | jq '.places[] | select(.state != "ready")'`
+  postern status -o json | jq '.places[] | select(.state != "ready")'
+
+The exit code is 1 if there is no leader. The places then keep serving, but their state is unknown.
+
+STATE is ready, starting, unreachable, unknown, nacked or degraded. A nacked place has rejected some resources. A
+degraded place serves requests but has another problem, such as a cache that it cannot write. The cluster's ID changes
+with every restore.`
 }
 
 // nodeJSON and the following types are the JSON output of status, which other commands share.

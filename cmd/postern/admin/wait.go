@@ -31,16 +31,19 @@ type Wait struct {
 
 // Help is shown by `postern wait --help`.
 func (Wait) Help() string {
-	return `Returns when every place shows the version or a later one. A place is an edge, a name server or a resolver with its caches.
-The wait includes effects that start after their write, such as a pending endpoint or the first health check of a target.
-The command also waits for places that can't be reached, because they may still serve an older version, and names them.
-If the wait fails, or has lasted five seconds, the command says what holds each place back and how to fix that.
-After a restore, no wait succeeds before postern admin places confirm.
-Exit code 0: all places show the version or have passed their --max-staleness; 1: the timeout expired, or a place rejected the version.
+	return `Returns when every edge, name server and resolver shows the version or a later one. The wait includes delayed
+effects, such as a pending endpoint or a target's first health check. It also includes unreachable places, because
+they may still serve an older version.
 
 Examples:
   postern wait --latest --for edges --timeout 10s
-  postern wait --index 42 -o json`
+  postern wait --index 42 -o json
+
+Exit codes:
+  0  Every place shows the version, or has passed its --max-staleness.
+  1  The timeout expired, or a place rejected the version.
+
+After a restore, no wait succeeds before postern admin places confirm.`
 }
 
 type waitJSON struct {

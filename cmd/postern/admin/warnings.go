@@ -18,16 +18,15 @@ type Warnings struct {
 
 // Help is shown by `postern warnings --help`.
 func (Warnings) Help() string {
-	return `Lists the parts of the configuration that would fail on AWS, such as a function that API Gateway may not invoke.
-Postern accepts them unless it runs with --strict. The exit code is 1 if there are any warnings.
-
-It also lists the gaps on which the configuration relies. A gap is something that Postern does not check or simulate even
-with --strict, such as the policy of a queue. Faults that postern check finds, such as an API that nobody can call, are
-shown too, but do not change the exit code.
+	return `A warning names something that Postern accepts unless it runs with --strict, such as a function that API
+Gateway may not invoke. The command also lists the defects that postern check finds, and the gaps on which the
+configuration relies. A gap is something that Postern never checks or simulates, such as the policy of a queue.
 
 Examples:
   postern warnings
-  postern warnings -o json`
+  postern warnings -o json
+
+The exit code is 1 if there is a warning. Gaps and other defects do not change it.`
 }
 
 // checkTimeout limits the search for faults.

@@ -31,32 +31,26 @@ type benchCmd struct {
 
 // Help is shown by `postern api bench --help`.
 func (benchCmd) Help() string {
-	return `Sends one request again and again through all edges, over HTTP/1.1 connections that stay open. It reports the
-throughput, the latency, and how many requests the edges allowed, denied and throttled.
-
-The target is a stage, or a URL of the cluster, such as that of a custom domain or a load balancer.
-
-With --rate, each request's edge and start time are chosen in advance, and latency counts from that time. A stalled
-edge therefore cannot hide its delay by slowing the load down (coordinated omission).
-
-Without --rate, the first half of the run sends requests as fast as the edges respond, which gives the throughput. The
-second half measures the latency on a fixed schedule, at 80% of that throughput.
-
-Exit code 0: every edge and address responded, the rate was kept, and the limits held; 1: a limit was exceeded, an
-address of the target is dead, or all responses of an edge were failures; 2: evidence is missing, for example because
-the rate was missed, an edge stalled, never responded or lacked the newest version, or requests failed without
---max-errors. The exit code is also 2 after a doubt that --accept does not name, for example if the run passed only
-because a throttle's burst, a quota or a cache had not run out yet, at the API or at an API that its backend calls,
-or if such an API failed.
-
-The command sends no other request, does not check bodies, and does not follow redirects. A failure that affects fewer
-than 7 of all requests on average can go unnoticed. The latency has no limit without --max-p99.
+	return `Sends one request repeatedly through all edges, over HTTP/1.1 connections that stay open. It reports the
+throughput, the latency, and how many requests were allowed, denied and throttled. The target is a stage or a URL of
+the cluster.
 
 Examples:
   postern api bench petstore/test
   postern api bench https://pets.example.com/pets --from offices --rate 100
   postern api bench petstore/test --rate 500 --for 30s --max-p99 20ms --max-errors 0
-  postern api bench shop/prod --from vpc-0123456789abcdef0 -X POST --path /orders --body @order.json -H 'x-api-key: KEY'`
+  postern api bench shop/prod --from vpc-0123456789abcdef0 -X POST --path /orders --body @order.json -H 'x-api-key: KEY'
+
+Exit codes:
+  0  Every edge and address responded, and the rate and the limits were met.
+  1  A limit was exceeded, an address is dead, or an edge failed every request.
+  2  Evidence is missing, or --accept does not name a doubt.
+
+Latency counts from the time at which a request was due. Without --rate, the first half of the run finds the highest
+throughput, and the second half measures the latency at 80% of that throughput.
+
+The command sends no other request, does not check bodies, and does not follow redirects. A failure that affects fewer
+than 7 of all requests on average can go unnoticed. The latency has no limit without --max-p99.`
 }
 
 // Validate is called by kong.

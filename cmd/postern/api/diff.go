@@ -31,11 +31,11 @@ settings. It also shows who would gain or lose access through the methods' autho
 policy. Nothing is changed. The file is compared with the stage's current deployment, so undeployed changes to the API
 are ignored.
 
-The exit code is 0 if nothing would change, 1 if something would, and 2 if the comparison failed.
-
 Examples:
   postern api diff shop.yaml prod
-  postern api diff shop.yaml prod --id abcde12345 -o json`
+  postern api diff shop.yaml prod --id abcde12345 -o json
+
+The exit code is 0 if nothing would change, 1 if something would, and 2 if the comparison failed.`
 }
 
 // differences is the JSON output.

@@ -35,26 +35,27 @@ type rolloutCmd struct {
 
 // Help is shown by `postern api rollout --help`.
 func (rolloutCmd) Help() string {
-	return `Deploys the API's current definition as the stage's canary, and gives the canary more requests step by step. Each step
-compares the successes of the new and the old deployment at all edges, method by method. If a method gets more errors or
-redirects, the command reverts and names the cause. The command sends no requests itself, so the stage needs traffic.
-Each changed method must succeed --min-requests times before the last step, unless it is new. A changed policy affects
-every method. A deployment that may admit more callers, for example because it removes an authorizer, gets no request
-unless --accept names that doubt. The command also reverts if the steps relied on a burst, a quota or a cache, or
-if an API that a backend calls has begun to fail.
-
-The command does not compare bodies, headers, latencies or different 2xx statuses, and does not test callers that send
-no request. With --min-requests 100, a fall of the successes by less than 10 percentage points can go unnoticed.
-
-Ctrl-C reverts. If the command is killed, the stage stays at the current step, and the same command resumes there.
-Exit code 0: every step passed, and every edge serves the new deployment; 1: the new deployment is worse; 2: evidence is
-missing, for example because of a changed method without traffic, an edge that did not report, or an error.
+	return `Deploys the API's current definition as the stage's canary, and gives the canary more requests step by step.
+If a method gets more errors or redirects, the command reverts and names the cause. The command sends no requests
+itself, so every changed method needs traffic.
 
 Examples:
   postern api rollout shop/prod
   postern api rollout shop/prod --steps 1,10,50,100 --hold 2m --min-requests 1000
   postern api rollout shop/prod --allow-untested 'DELETE /orders/{id}'
-  postern api rollout shop/prod --revert`
+  postern api rollout shop/prod --revert
+
+Exit codes:
+  0  Every step passed, and every edge serves the new deployment.
+  1  The new deployment is worse.
+  2  Evidence is missing, --accept does not name a doubt, or an error occurred.
+
+Ctrl-C reverts. If the command is killed, the stage stays at the current step, and the same command resumes there. A
+deployment that may admit more callers, for example because it removes an authorizer, gets no request unless --accept
+names that doubt.
+
+The command does not compare bodies, headers, latencies or different 2xx statuses, and does not test callers that send
+no request. With --min-requests 100, a fall of the successes by less than 10 percentage points can go unnoticed.`
 }
 
 func (c *rolloutCmd) check() error {

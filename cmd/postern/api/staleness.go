@@ -44,24 +44,25 @@ type Staleness struct {
 
 // Help is shown by `postern staleness --help`.
 func (Staleness) Help() string {
-	return `Runs a command that changes an API, such as an AWS CLI call or terraform apply. Before, during and after the command, it
-sends real requests to the API through every edge, and resolves the API's names at every name server and resolver.
-For each of them, it reports how long the old answer outlived the commit, and how many requests got the old answer.
-
-The command's output goes to standard error. AWS_ENDPOINT_URL is set to the cluster for the command, unless it is set already.
-
-Exit codes: 0 if every place gave a stable new answer that the command caused, within --max if that is given; 1 if an
-old answer outlived --max or keeps returning, or if the answer is not the one of --expect; 2 if the evidence is missing,
-for example because nothing changed or the command failed, or after a doubt that --accept does not name. For example,
-a DNS change may meet --max only because the cluster's DNS profile is faster than AWS.
-
-The command measures one request of one caller, and no response stream that is already open. A rare old answer, or one
-that returns after the measurement, can go unnoticed; --for prolongs the measurement.
+	return `Runs a command that changes an API, such as terraform apply. Meanwhile, it calls the API through every edge,
+and resolves its names at every name server and resolver. It reports how long the old answer outlived the commit at
+each place.
 
 Examples:
   postern staleness petstore/test --expect 403 --max 2s -- aws apigateway create-deployment --rest-api-id API --stage-name test
   postern staleness shop/prod --domain api.shop.example/v1 --expect-body green -- ./switch-routing-rule.sh
-  postern staleness shop/prod --from vpc-0123456789abcdef0 --path /orders --svg window.svg -- terraform apply -auto-approve`
+  postern staleness shop/prod --from vpc-0123456789abcdef0 --path /orders --svg window.svg -- terraform apply -auto-approve
+
+Exit codes:
+  0  Every place gave a stable new answer, within --max if that is given.
+  1  An old answer outlived --max or keeps returning, or --expect was not met.
+  2  Evidence is missing, your command failed, or --accept does not name a doubt.
+
+Your command's output goes to standard error. Its AWS_ENDPOINT_URL points to the cluster, unless the variable is set
+already.
+
+The command measures one request of one caller, and no response stream that is already open. A rare old answer, or one
+that returns after the measurement, can go unnoticed; --for prolongs the measurement.`
 }
 
 // Validate is called by kong.

@@ -109,17 +109,23 @@ type runCmd struct {
 
 // Help is shown by `postern chaos run --help`.
 func (runCmd) Help() string {
-	return `Checks the hypothesis, runs the method and the rollbacks, and checks the hypothesis again. Meanwhile, writers,
-readers, API callers and DNS clients put the cluster under load. The responses that they receive are checked against
-the guarantees (docs/internals/guarantees.md).
+	return `Checks the hypothesis, runs the method and the rollbacks, and checks the hypothesis again. Meanwhile,
+built-in clients put the cluster under load, and their responses are checked against the guarantees
+(docs/internals/guarantees.md).
 
-The edges report the requests of your own clients, so the probes "errors" and "latency" count them too.
-An experiment with a client, such as one that postern chaos sweep has saved, runs on the cluster of --api or --dir.
+Examples:
+  postern chaos run leader-killed
+  postern chaos run shop.yaml
+  postern chaos run cut.yaml --sim --seeds 1000
+  postern chaos run shop.yaml --dir ./lab --var url=http://127.0.0.1:9000 --junit results.xml
 
-Exit codes: 0 if the run observed everything that it lists as required; 1 if the system failed (a deviation from the
-hypothesis, a violated guarantee, or a process that exited unexpectedly); 2 if evidence is missing, or if the experiment
-could not run. The exit code is also 2 after a doubt that --accept does not name, for example if requests of your
-clients failed and no "errors" probe tolerates that. Your requests count only if they reach an API at an edge.
+Exit codes:
+  0  The run observed everything that it lists as required.
+  1  The hypothesis or a guarantee was violated, or a process exited unexpectedly.
+  2  Evidence is missing, --accept does not name a doubt, or an error occurred.
+
+The probes "errors" and "latency" also count your own requests, but only those that reach an API at an edge. An
+experiment with a client, such as one that postern chaos sweep has saved, runs on the cluster of --api or --dir.
 
 An experiment that cuts the leader off for 20 seconds:
 
@@ -136,13 +142,7 @@ An experiment that cuts the leader off for 20 seconds:
   - type: action
     name: cut the leader off
     pauses: {after: 20}
-    provider: {type: postern, fault: links leader followers cut, for: 20s}
-
-Examples:
-  postern chaos run leader-killed
-  postern chaos run shop.yaml
-  postern chaos run cut.yaml --sim --seeds 1000
-  postern chaos run shop.yaml --dir ./lab --var url=http://127.0.0.1:9000 --junit results.xml`
+    provider: {type: postern, fault: links leader followers cut, for: 20s}`
 }
 
 // Validate is called by kong.

@@ -12,7 +12,7 @@ type stopCmd struct{ cli.Processes }
 
 // Help is shown by `postern chaos stop --help`.
 func (stopCmd) Help() string {
-	return `The experiment rolls back, ends its faults, and reports its observations. The stop button on the experiment's page in
+	return `The experiment rolls back, clears its faults, and reports its observations. The stop button on the experiment's page in
 the console does the same.
 
 Example:

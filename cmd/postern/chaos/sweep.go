@@ -49,9 +49,20 @@ type sweepCmd struct {
 
 // Help is shown by `postern chaos sweep --help`.
 func (sweepCmd) Help() string {
-	return `Finds the zones, regions and resources that a request depends on: those on its own paths, including standbys, and those
-that your functions and servers are seen to call. It takes each down in turn while a client sends the request, and waits
-for health in between. For the caller's own zone, the client moves to another subnet. Each failure is saved as an experiment.
+	return `Finds the zones, regions and resources that a request depends on, and takes each down in turn while a client
+sends the request. Each failure is saved as an experiment.
+
+Examples:
+  postern chaos sweep --from clients https://api.shop.example/orders
+  postern chaos sweep --from clients --accept endpoint:Endpoint,function:orders https://api.shop.example/orders
+  postern chaos sweep --from clients --only zone,region --max-recovery 4m --junit sweep.xml https://api.shop.example/orders
+  postern chaos sweep --from clients -- curl -fsS -m 2 --retry 2 https://api.shop.example/orders
+  postern chaos sweep --from clients --persistent https://api.shop.example/orders -- java -jar client.jar
+
+Exit codes:
+  0  The application survived every outage that was tried.
+  1  The application did not recover from an outage within --max-recovery.
+  2  Evidence is missing, --accept does not name a doubt, or the machine was overloaded.
 
 With a program, each run is one request, and exit code 0 is a success. Runs can overlap. If the request needs headers or
 a signature, also describe them with -H and --as, so that the sweep can follow its path.
@@ -61,17 +72,7 @@ Health checks and DNS caches take minutes. For AWS's times with a short wait, st
 
 A sweep says nothing about other requests and callers, the bodies of responses, calls that the application does not
 make meanwhile, several failures at once, partial failures, or the return after a failure. The built-in client has no
-retries and no open connections.
-
-Exit codes: 0 if the application survived every failure that was tried; 1 if it did not recover from one within
---max-recovery; 2 if evidence is missing, a doubt is not accepted, or an overloaded machine can explain a failure.
-
-Examples:
-  postern chaos sweep --from clients https://api.shop.example/orders
-  postern chaos sweep --from clients --accept endpoint:Endpoint,function:orders https://api.shop.example/orders
-  postern chaos sweep --from clients --only zone,region --max-recovery 4m --junit sweep.xml https://api.shop.example/orders
-  postern chaos sweep --from clients -- curl -fsS -m 2 --retry 2 https://api.shop.example/orders
-  postern chaos sweep --from clients --persistent https://api.shop.example/orders -- java -jar client.jar`
+retries and no open connections.`
 }
 
 // Validate is called by kong.

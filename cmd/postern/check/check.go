@@ -34,29 +34,29 @@ type Command struct {
 
 // Help is shown by `postern check --help`.
 func (Command) Help() string {
-	return `Judges everything that is deployed, in all accounts and regions that you may read. For each stage, it says which VPCs,
-functions and instances get through, and where the others stop. It follows requests as postern vpc why does, so no
-backend or authorizer is called.
-
-Faults are an API that nobody can call, a policy that admits nobody, a backend that cannot be reached, a caller for
-which only some connections work, and every warning of postern warnings.
-
-With a command after --, it starts a temporary strict cluster, runs the command in a copy of the project, judges, and
-stops. The command gets made-up AWS keys and an empty Terraform state. Its calls to AWS's API hosts end at the cluster or
-are refused, while downloads keep working.
-
-On Linux, connections are intercepted, so this also holds for programs that ignore AWS_ENDPOINT_URL and HTTPS_PROXY. On
-macOS and Windows, with --proxy, and where the kernel forbids interception, a program that ignores both can reach AWS.
-On every system, so can Docker's containers, 32-bit programs, and programs with a SOCKS or TLS proxy of their own.
-
-The exit code is 1 if there is a fault, 2 if something could not be judged or nothing is deployed, and 0 otherwise.
+	return `Shows which VPCs, functions and instances can call each stage, in all accounts and regions that you may read.
+It reports defects, such as an API that nobody can call or an unreachable backend, with the label FAULT. No backend or
+authorizer is called.
 
 Examples:
   postern check -- terraform apply -auto-approve
   postern check -- npx cdk deploy --all
   postern check
   postern check --save access.yaml
-  postern check --expect access.yaml --junit check.xml`
+  postern check --expect access.yaml --junit check.xml
+
+Exit codes:
+  0  The check found no defect.
+  1  The check found a defect. Every warning of postern warnings is a defect.
+  2  Something could not be judged, or nothing is deployed.
+
+With a command after --, the check starts a temporary strict cluster, and first runs the command in a copy of the
+project. The command gets made-up AWS keys and an empty Terraform state. Its calls to AWS's API hosts end at the cluster or
+are refused, while downloads keep working.
+
+On Linux, connections are intercepted, so this also holds for programs that ignore AWS_ENDPOINT_URL and HTTPS_PROXY. On
+macOS and Windows, with --proxy, and where the kernel forbids interception, a program that ignores both can reach AWS.
+On every system, so can Docker's containers, 32-bit programs, and programs with a SOCKS or TLS proxy of their own.`
 }
 
 // Run checks the cluster that the flags name, or a temporary one.

@@ -19,7 +19,7 @@ type Commands struct {
 	Resume    resumeCmd    `cmd:"" help:"Resume paused processes."`
 	Restart   restartCmd   `cmd:"" help:"Restart processes, stopping them gracefully if they are running."`
 	Partition partitionCmd `cmd:"" help:"Cut groups of processes off from each other."`
-	Heal      healCmd      `cmd:"" help:"End all partitions."`
+	Heal      healCmd      `cmd:"" help:"Heal all partitions."`
 	Add       addCmd       `cmd:"" help:"Add nodes, edges or DNS servers."`
 	Remove    removeCmd    `cmd:"" help:"Remove processes from the cluster, with their data."`
 	Upgrade   upgradeCmd   `cmd:"" help:"Restart all processes with another binary, one after another."`

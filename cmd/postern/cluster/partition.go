@@ -66,7 +66,7 @@ func (c *partitionCmd) Run(ctx context.Context, g *cli.Globals) error {
 type healCmd struct{ cli.Processes }
 
 func (healCmd) Help() string {
-	return "Ends all partitions. `postern fault clear` ends all other faults, too.\n\nExample:\n  postern cluster heal"
+	return "Other faults stay active. `postern fault clear` clears partitions and all other faults.\n\nExample:\n  postern cluster heal"
 }
 
 func (c *healCmd) Run(ctx context.Context, g *cli.Globals) error {

@@ -22,18 +22,19 @@ func (statusCmd) Help() string {
 	return `VERSION is the version that a process serves, and LAG is how many versions it is behind. An unknown version is followed
 by the last known version and its age. FROM is the node from which an edge or a DNS server gets its configuration.
 
-STATE is ready, not ready, paused, restarting, ended, one of the states of postern status, or one of these:
+Examples:
+  postern cluster status
+  postern cluster status --watch
+  postern cluster status -o json | jq -r .leader
 
+STATE is ready, not ready, paused, restarting, one of the states of postern status, or one of these:
+
+  ended      The process has exited. postern cluster restart starts it again.
   cut off    The process runs, but has no contact with the leader.
   no leader  The node runs, but the cluster has no leader.
   serving    The edge or DNS server is ready, but no leader can confirm its version.
 
-With -o json, .members contains the last known versions, and .condition.members[].version.current tells whether each is current.
-
-Examples:
-  postern cluster status
-  postern cluster status --watch
-  postern cluster status -o json | jq -r .leader`
+With -o json, .members contains the last known versions, and .condition.members[].version.current tells whether each is current.`
 }
 
 func (c *statusCmd) Run(ctx context.Context, g *cli.Globals) error {

@@ -52,22 +52,24 @@ type simulateCmd struct {
 
 // Help is shown by `postern dns simulate --help`.
 func (simulateCmd) Help() string {
-	return `Uses the same model as the DNS server. The output says how long a change takes to become visible to name servers, resolvers and
-clients, and how many clients get wrong answers in the meantime. Times count from the commit of the change, on the DNS clock.
-
-  first           time to the first answer that shows the change
-  for good        time to the answer after which all answers show the change, and none is SERVFAIL
-  INSYNC          time until all name servers show the change
-  NXDOMAIN        clients that got this wrong answer after the commit, and how long until their answers were right for good;
-                  if the change removes a name, the wrong answer is the old address
-  … after INSYNC  clients that got it although all name servers had the change, and for how long
+	return `Reports how long a change takes to become visible to name servers, resolvers and clients, and how many
+clients get wrong answers in the meantime. The simulation uses the same model as the DNS server.
 
 Examples:
   postern dns simulate --resolvers 1000000 --before 5m
   postern dns simulate --profile aws --clients 100000 --client-cache jvm=3,browser=1 --queries 2/m --svg aws.svg
   postern dns simulate --before 1m --sweep negative-ttl=5,60,900 --svg sweep.svg --csv sweep.csv
   postern dns simulate --fault 'dns all lost' --deploy 10m
-  postern dns simulate --operation disassociate --before 5m --fault 'dns ns3 lag 5m' -o json`
+  postern dns simulate --operation disassociate --before 5m --fault 'dns ns3 lag 5m' -o json
+
+Times in the output count from the commit of the change, on the DNS clock:
+
+  first           time to the first answer that shows the change
+  permanently     time to the answer after which all answers show the change, and none is SERVFAIL
+  INSYNC          time until all name servers show the change
+  NXDOMAIN        clients that got this wrong answer after the commit, and how long until their answers stayed right;
+                  if the change removes a name, the wrong answer is the old address
+  … after INSYNC  clients that got it although all name servers had the change, and for how long`
 }
 
 // AfterApply is called by kong. It lets a profile that is chosen on the command line override a

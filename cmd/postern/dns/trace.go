@@ -22,17 +22,21 @@ type traceCmd struct {
 }
 
 func (traceCmd) Help() string {
-	return `The columns NS1 to NS4 show whether a change is visible at each name server, or how long until it is. "lost" means that the change
-never arrives, "overtaken" that an older change of the same name took effect after it, and "frozen" that the DNS clock is stopped.
-What a name server or resolver rejected is listed below, with the reason. The status of a rejected change is REJECTED.
-
-On a terminal, --watch shows a progress bar for each place. Otherwise it prints a line, or a JSON object with -o json,
-whenever a place makes progress.
+	return `The columns NS1 to NS4 show whether a change is visible at each name server, or how long until it is.
 
 Examples:
   postern dns trace u67n3ov968 --watch
   postern dns trace u67n3ov968 --watch -o json | jq -r 'select(.state == "done") | .place'
-  postern dns trace -o json`
+  postern dns trace -o json
+
+A column can also contain one of these words:
+
+  lost       The change never arrives.
+  overtaken  An older change of the same name took effect after this change.
+  frozen     The DNS clock is stopped.
+
+On a terminal, --watch shows a progress bar for each place. Otherwise it prints a line, or a JSON object with -o json,
+whenever a place makes progress.`
 }
 
 type changeJSON struct {

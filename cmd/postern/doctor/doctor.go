@@ -17,18 +17,16 @@ type Command struct {
 
 // Help is shown by `postern doctor --help`.
 func (Command) Help() string {
-	return `Checks that the cluster at --api is reachable, is trusted and has a leader, and that its clock agrees with this
-machine's. It reports problems of nodes, edges, DNS servers and certificates, active DNS faults, and DNS changes that are
-stuck. On this machine, it checks ports, the limit on open files, the AWS CLI and the disk, and with --data the owner
-of the data. Each problem comes with a suggested fix.
-
-A stage, VPC endpoint or load balancer that no edge serves is a problem. The lack of a DNS server is only a note.
-The exit code is 1 if there is a problem.
+	return `Checks the cluster's nodes, edges, DNS servers, clocks and certificates. On this machine, it checks ports,
+the limit on open files, the AWS CLI and the disk, and with --data the owner of the data. Each problem comes with a
+suggested fix.
 
 Examples:
   postern doctor
   postern doctor --data /var/lib/postern
-  postern doctor -o json | jq '.checks[] | select(.ok | not)'`
+  postern doctor -o json | jq '.checks[] | select(.ok | not)'
+
+The exit code is 1 if there is a problem. Notes do not change it.`
 }
 
 // finding is the result of a check. Fix suggests a remedy. A finding that is OK but has a Fix is a note.

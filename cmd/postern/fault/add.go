@@ -20,13 +20,29 @@ import (
 
 type addCmd struct {
 	cluster
-	For   *time.Duration `limit:"" aliases:"duration" help:"End the fault after this time. The command returns immediately. Also spelled --duration." placeholder:"DURATION"`
+	For   *time.Duration `limit:"" aliases:"duration" help:"Clear the fault after this time. The command returns immediately. Also spelled --duration." placeholder:"DURATION"`
 	Words []string       `arg:"" name:"fault" help:"The fault, in the syntax above. If a program follows after --, the fault lasts while that program runs."`
 }
 
 // Help is shown by `postern fault add --help`.
 func (addCmd) Help() string {
-	return `The fault lasts until you stop this command with Ctrl-C. These faults work on any cluster:
+	return `The fault lasts until you press Ctrl-C, for the time of --for, or while the program after -- runs.
+
+Examples:
+  postern fault add zone us-west-2a down -- ./my-test.sh
+  postern fault add function orders status 503 10% --for 1m
+  postern fault add dns ns3 lag 5m
+  postern fault add dns ns2 down --for 10m
+  postern fault add endpoints us-west-2a late 30s -- ./my-test.sh
+  postern fault add link n1 n2 cut
+  postern fault add links clients edge1 loss 10% --for 30s
+  postern fault add disk leader hang -- ./my-test.sh
+  postern fault add clock n1 jump +1h
+  postern fault add backend 127.0.0.1:9000 slow 2s
+  postern fault add backend 127.0.0.1:9000 refuse first 3
+
+These faults work on any cluster. The first seven are outages of your own resources: a resource that is down sends no
+response, and Postern's processes keep running.
 
   zone ZONE           down
   region REGION       down
@@ -37,6 +53,12 @@ func (addCmd) Help() string {
   attachment ID       as for a peering connection; ID is the attachment of a VPC to a transit gateway
   dns NAME            down | servfail | lag TIME | lost | reorder
   endpoints WHERE     late TIME
+
+For dns, NAME is a name server (ns1 to ns4), a DNS name, a wildcard such as *.example.com, a name at one name server such as
+api.example.com@ns3, or all. While the fault is active, name servers do not answer (down) or answer SERVFAIL. Changes
+committed during the fault arrive late (lag), never (lost) or out of order (reorder), even after the fault is cleared.
+WHERE is a region, an availability zone, or all. The network interfaces of endpoints created there start to accept
+connections only some time after their names resolve.
 
 The remaining faults require a cluster that was started with postern cluster up:
 
@@ -50,14 +72,6 @@ The remaining faults require a cluster that was started with postern cluster up:
   certificate WHO     expired | wrong-name
   backend HOST:PORT   slow TIME [first N] | refuse [first N] | cut SIZE [first N]
 
-The first seven are outages of your own resources. What is down sends no response, and Postern's processes keep running.
-
-For dns, NAME is a name server (ns1 to ns4), a DNS name, a wildcard such as *.example.com, a name at one name server such as
-api.example.com@ns3, or all. While the fault is active, name servers do not answer (down) or answer SERVFAIL. Changes
-committed during the fault arrive late (lag), never (lost) or out of order (reorder), even after the fault has ended.
-WHERE is a region, an availability zone, or all. The network interfaces of endpoints created there start to accept
-connections only some time after their names resolve.
-
 WHO, FROM and TO are names or roles, separated by commas: n1, edge2, dns1, leader, follower, followers, majority,
 minority, nodes, edges, dns, all, edges of n2, az a. A link can also end at an address outside the cluster, or at
 clients, which means everything outside the cluster. Roles are resolved when the fault begins. az a selects only Postern's
@@ -70,20 +84,7 @@ twice or out of order, and corruption breaks the TLS connection. With reset, tha
 TCP connection instead of arriving, but new connections are accepted.
 
 On a cluster that was not started with postern cluster up, --for is measured on the DNS clock, except for outages. If this
-command is killed there, the fault stays until postern fault clear.
-
-Examples:
-  postern fault add zone us-west-2a down -- ./my-test.sh
-  postern fault add function orders status 503 10% --for 1m
-  postern fault add dns ns3 lag 5m
-  postern fault add dns ns2 down --for 10m
-  postern fault add endpoints us-west-2a late 30s -- ./my-test.sh
-  postern fault add link n1 n2 cut
-  postern fault add links clients edge1 loss 10% --for 30s
-  postern fault add disk leader hang -- ./my-test.sh
-  postern fault add clock n1 jump +1h
-  postern fault add backend 127.0.0.1:9000 slow 2s
-  postern fault add backend 127.0.0.1:9000 refuse first 3`
+command is killed there, the fault stays until postern fault clear.`
 }
 
 // Validate is called by kong.

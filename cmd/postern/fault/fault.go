@@ -6,13 +6,13 @@ package fault
 type Commands struct {
 	Add   addCmd   `cmd:"" help:"Inject a fault until Ctrl-C, for a given time, or while a program runs."`
 	List  listCmd  `cmd:"" default:"withargs" help:"List the active faults."`
-	Clear clearCmd `cmd:"" help:"End faults, and confirm that they are gone."`
+	Clear clearCmd `cmd:"" help:"Clear faults, and confirm that they are gone."`
 }
 
 // Help is shown by `postern fault --help`.
 func (Commands) Help() string {
 	return `Injects outages of zones, regions and your resources, and faults of name servers, into any cluster. Faults of links, disks, processes, clocks,
-snapshots, certificates and backends require a cluster that ` + "`postern cluster up`" + ` has started. On such a cluster, a fault ends automatically when the command that holds it exits or is killed.
+snapshots, certificates and backends require a cluster that ` + "`postern cluster up`" + ` has started. On such a cluster, a fault is cleared automatically when the command that holds it exits or is killed.
 
 Examples:
   postern fault add zone us-west-2a down

@@ -38,20 +38,22 @@ type serveCmd struct {
 
 // Help is shown by `postern function serve --help`.
 func (serveCmd) Help() string {
-	return `Runs a handler as AWS Lambda does, and registers it with the cluster until Ctrl-C. The handler's output appears here.
-If no cluster is running yet, the command keeps retrying. Any Lambda client can also call the function:
-
-  curl -d '{}' URL/2015-03-31/functions/orders/invocations
-
-A handler that you name here is your own program: it inherits the environment of this command, including any AWS credentials, and
-uses this machine's network. Deployed functions get credentials for their role from the cluster instead.
+	return `Runs a handler as AWS Lambda does, and registers it with the cluster until Ctrl-C. The handler's output
+appears here. If no cluster is running yet, the command keeps retrying.
 
 Examples:
   postern function serve orders --handler index.handler
   postern function serve orders --handler app.handler --dir ./python
   postern function serve orders -- ./handler    # a Go handler
   postern function serve orders --handler index.handler --ready-file orders.json    # for a script that waits
-  postern function serve    # what is deployed to a postern server; dev and cluster up do it by themselves`
+  postern function serve    # what is deployed to a postern server; dev and cluster up do it by themselves
+
+A handler that you name here is your own program: it inherits the environment of this command, including any AWS credentials, and
+uses this machine's network. Deployed functions get credentials for their role from the cluster instead.
+
+Any Lambda client can also call the function:
+
+  curl -d '{}' URL/2015-03-31/functions/orders/invocations`
 }
 
 func (c *serveCmd) Run(ctx context.Context, g *cli.Globals) error {

@@ -40,15 +40,8 @@ type benchCmd struct {
 
 // Help is shown by `postern policy bench --help`.
 func (benchCmd) Help() string {
-	return `With one policy, the command measures how its throughput scales over CPU cores. With more, it compares them on the same
-requests. It generates requests that reach each statement, or reads them from --requests. Without a policy, it measures
-the built-in workloads W1 to W6, which have up to 10,000 statements.
-
-CPU ns is the CPU time of one decision, and is the figure to compare. docs/reference/policy.md describes the method and
-the other columns.
-
-With --max-slowdown or --max-time, the exit code is 0 if the mean time is within the limit, 1 if it is above the limit,
-and 2 if the runs cannot tell. The exit code is also 2 after an error, or a doubt that --accept does not name.
+	return `Measures how the throughput of one policy scales over CPU cores, or compares several policies on the same
+requests. Without a policy, it measures the built-in workloads W1 to W6, which have up to 10,000 statements.
 
 Examples:
   postern policy bench
@@ -60,7 +53,16 @@ Examples:
   postern policy bench old.json new.json --max-slowdown 20
   postern policy bench policy.json --requests requests.jsonl --save old.txt
   postern policy bench policy.json --requests requests.jsonl --baseline old.txt --max-slowdown 20
-  postern policy bench policy.json --requests requests.jsonl --bind resource=arn:aws:execute-api:us-west-2:123456789012:abcde12345/prod/ --bind anonymous --svg bench.svg`
+  postern policy bench policy.json --requests requests.jsonl --bind resource=arn:aws:execute-api:us-west-2:123456789012:abcde12345/prod/ --bind anonymous --svg bench.svg
+
+Exit codes with --max-slowdown or --max-time:
+  0  The mean time is within the limit.
+  1  The mean time is above the limit.
+  2  The runs are inconclusive, --accept does not name a doubt, or an error occurred.
+
+Without --requests, the command generates requests that reach each statement.
+CPU ns is the CPU time of one decision, and is the figure to compare. docs/reference/policy.md describes the method and
+the other columns.`
 }
 
 // percent is the value of a flag, written as 20 or 20%.

@@ -18,14 +18,16 @@ type checkCmd struct {
 
 // Help is shown by `postern policy check --help`.
 func (checkCmd) Help() string {
-	return `Checks policies as the cluster does when you save them. Each finding is one line with the file, line, column and element, the
-problem, and what to write instead. A policy with errors can't be saved. Warnings are about statements that are valid but
-probably not intended. A policy may be quoted or escaped, as ` + "`aws apigateway get-rest-api --query policy`" + ` prints it;
-positions then refer to the text inside. Exit code 0: no errors; 1: errors, or warnings with --strict.
+	return `Checks policies as the cluster does when you save them, and prints the position and the fix of each problem.
+A policy with errors cannot be saved. Warnings are about statements that are valid but probably not intended.
 
 Examples:
   postern policy check --kind private policy.json
-  aws apigateway get-rest-api --rest-api-id abcde12345 --query policy --output text | postern policy check --strict -`
+  aws apigateway get-rest-api --rest-api-id abcde12345 --query policy --output text | postern policy check --strict -
+
+The exit code is 1 if there is an error, or a warning with --strict.
+
+A policy may be quoted or escaped, as the AWS CLI prints it. Positions then refer to the text inside the quotes.`
 }
 
 var kinds = map[string]policy.Kind{

@@ -23,19 +23,18 @@ type diffCmd struct {
 
 // Help is shown by `postern policy diff --help`.
 func (diffCmd) Help() string {
-	return `Compares which requests two policies allow, not how they are written. The result is equal, different, or unknown if the command
-can't decide; equal is proven. For different policies it prints the smallest requests found that are newly allowed and newly
-denied. Exit code 0 for every result; with --exit-code 1 unless the policies are equal.
-
-The policies may be resource, endpoint, identity or trust policies, of any service.
-
-With --live, the command counts the real requests that would be newly allowed or denied. An edge records the last 32
-allowed and 32 denied requests of each stage.
+	return `Compares which requests two resource, endpoint, identity or trust policies allow, and prints examples that
+are newly allowed or denied. The result is equal, different, or unknown if the command cannot decide. Equal is proven.
 
 Examples:
   postern policy diff --live orders/prod new.json
   postern policy diff old.json new.json
-  postern policy diff --exit-code --anonymous --under arn:aws:execute-api:us-west-2:123456789012:abcde12345/prod/ old.json new.json`
+  postern policy diff --exit-code --anonymous --under arn:aws:execute-api:us-west-2:123456789012:abcde12345/prod/ old.json new.json
+
+The exit code is 0 for every result. With --exit-code, it is 1 unless the policies are equal.
+
+With --live, the command counts the real requests that would be newly allowed or denied. An edge records the last 32
+allowed and 32 denied requests of each stage.`
 }
 
 func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {

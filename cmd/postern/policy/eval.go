@@ -65,25 +65,24 @@ type evalCmd struct {
 
 // Help is shown by `postern policy eval --help`.
 func (evalCmd) Help() string {
-	return `Evaluates a single policy: one of an API or endpoint, or one of a user or role, whose statements have no Principal. The result
-is allow, explicit-deny or implicit-deny, with the statement that decides, counted from 0. A policy that can't be saved is an
-error. A request in a file is a JSON object, in which only resource is required:
-
-  {"principal": "ARN", "action": "execute-api:Invoke", "resource": "ARN", "account": "…", "context": {"KEY": "VALUE" or ["VALUE"]}}
-
-A file with one request on each line can have any length, such as the access log of a day. The command warns about a
-request that no edge could see, such as one with a misspelt key, an address with a port, or no address although the
-policy tests the address.
-
---batch prints one line for each input line, in the same order: {"id":N,"decision":"…","statement":I} or
-{"id":N,"error":"…"}. It also evaluates a policy that cannot be saved, and then adds the member problem. The exit code
-is 0 whatever the decisions are; with --exit-code it is 1 unless all requests are allowed, and otherwise 2 if a request
-has a warning.
+	return `Evaluates a single policy of an API, endpoint, user or role. The result is allow, explicit-deny or
+implicit-deny, with the statement that decides, counted from 0.
 
 Examples:
   postern policy eval policy.json --resource arn:aws:execute-api:us-west-2:123456789012:abcde12345/prod/GET/pets -c aws:SourceVpce=vpce-0123456789abcdef0
   postern policy eval policy.json --request requests.jsonl -o json
-  postern policy eval --batch < questions.jsonl > answers.jsonl`
+  postern policy eval --batch < questions.jsonl > answers.jsonl
+
+The exit code is 0 for every decision. With --exit-code, it is 1 if a request is denied, and otherwise 2 if a request
+has a warning, such as for a misspelt key.
+
+A file contains one request, or any number with one on each line. A request is a JSON object, in which only resource
+is required:
+
+  {"principal": "ARN", "action": "execute-api:Invoke", "resource": "ARN", "account": "…", "context": {"KEY": "VALUE" or ["VALUE"]}}
+
+--batch prints one line for each input line, in the same order: {"id":N,"decision":"…","statement":I} or
+{"id":N,"error":"…"}. Only --batch evaluates a policy that cannot be saved, and it then adds the member problem.`
 }
 
 // evalJSON is the decision on one request. Requests are numbered from 0 in their file.

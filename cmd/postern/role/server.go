@@ -47,10 +47,9 @@ type Server struct {
 func (Server) Help() string {
 	return `A node replicates the cluster's state with raft, serves the AWS-compatible API, and sends snapshots to edges and DNS servers.
 
-A new cluster creates account 123456789012 and prints the access key of its root user, once, unless --keys supplies
-that key. AWS clients and the other postern
-commands sign their calls with the key in AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and, for temporary credentials,
-AWS_SESSION_TOKEN, or with that of a profile.
+A new cluster creates account 123456789012 and prints the access key of its root user once, unless --keys supplies
+that key. Give the key to AWS clients and other postern commands in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or in
+a profile.
 
 Examples:
   postern server --id n1 --data /var/lib/postern    # a cluster of one node

@@ -32,11 +32,11 @@ requests the changed policies of APIs and endpoints would newly allow or deny. N
 creates a change set and deletes it again. Nested stacks are not compared. If a SAM template refers to local files,
 upload them with aws cloudformation package first.
 
-The exit code is 0 if nothing would change, 1 if something would, and 2 if the comparison failed.
-
 Examples:
   postern stack diff cdk.out
-  postern stack diff shop.yaml --stack shop --parameter Stage=prod -o json`
+  postern stack diff shop.yaml --stack shop --parameter Stage=prod -o json
+
+The exit code is 0 if nothing would change, 1 if something would, and 2 if the comparison failed.`
 }
 
 // difference describes what a deployment would change in one stack.

@@ -22,8 +22,13 @@ type evalCmd struct {
 
 // Help is shown by `postern template eval --help`.
 func (evalCmd) Help() string {
-	return `Renders an API Gateway mapping template as an edge does, for a request or a backend's response. The request is a JSON
-object whose members are all optional:
+	return `Renders an API Gateway mapping template as an edge does, for a request or a backend's response.
+
+Examples:
+  postern template eval request.vtl --request request.json
+  echo '{"id": "$input.params("id")"}' | postern template eval - --request request.json -o json
+
+The request is a JSON object whose members are all optional:
 
   {"body": {"name": "Ada"}, "path": {"id": "7"}, "query": {"q": "x"}, "headers": {"Accept": "text/html"},
    "context": {"stage": "prod", "identity": {"sourceIp": "10.0.0.1"}}, "stageVariables": {"host": "backend"}}
@@ -33,11 +38,7 @@ the body to the backend's response.
 
 The rendered text goes to standard output unchanged. Values that the template sets in $context.requestOverride and
 $context.responseOverride go to standard error. With -o json, both are in one object. An error is reported with its
-line and column, and exit code 1.
-
-Examples:
-  postern template eval request.vtl --request request.json
-  echo '{"id": "$input.params("id")"}' | postern template eval - --request request.json -o json`
+line and column, and exit code 1.`
 }
 
 func read(g *cli.Globals, name string) ([]byte, error) {

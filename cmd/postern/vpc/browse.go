@@ -40,15 +40,15 @@ type browseCmd struct {
 func (browseCmd) Help() string {
 	return `Opens Chromium, Chrome, Edge, Brave or Vivaldi as a client in a VPC, beside the browser that you have open. Names resolve through
 the VPC's resolver, and connections come from an address of the subnet. Pages on localhost and 127.0.0.1 are those of this machine.
-The command ends when all windows are closed.
-
-The browser accepts all certificates that the cluster's CA signed, also those for other names. Your other profiles don't trust the CA.
-WebRTC works only over TCP, and QUIC is off, because neither uses the proxy of the VPC.
+The command exits when all windows are closed.
 
 Examples:
   postern vpc browse vpc-0123456789abcdef0 https://API.execute-api.us-west-2.amazonaws.com/test/pets
   postern vpc browse --profile ~/shop vpc-0123456789abcdef0 http://orders.internal:8080
-  postern vpc browse vpc-0123456789abcdef0 https://API.execute-api.us-west-2.amazonaws.com/test/pets -- --auto-open-devtools-for-tabs`
+  postern vpc browse vpc-0123456789abcdef0 https://API.execute-api.us-west-2.amazonaws.com/test/pets -- --auto-open-devtools-for-tabs
+
+The browser accepts all certificates that the cluster's CA signed, also those for other names. Your other profiles don't trust the CA.
+WebRTC works only over TCP, and QUIC is off, because neither uses the proxy of the VPC.`
 }
 
 func (c *browseCmd) Run(ctx context.Context, g *cli.Globals) error {

@@ -48,31 +48,8 @@ type execCmd struct {
 
 // Help is shown by `postern vpc exec --help`.
 func (execCmd) Help() string {
-	return `Names resolve through the VPC's resolver, connections come from an address of the subnet, and the cluster's CA is trusted.
-The command needs no root. Its exit code is the program's. As in shells, it is 127 if the program is not found, and 126 if it can't
-be run.
-
-On Linux, this works for any program and all its child processes. The kernel passes their connections to this command,
-which redirects the connections to VPC addresses. A connection or datagram to an address that Postern has assigned
-never reaches the real network. All other traffic is unchanged, except by outages: the program still reaches the databases
-and servers on this machine, and they reach the program. Unless you are root, the program cannot gain privileges, so
-sudo and ping fail; use --proxy for them. The connections of 32-bit programs are not intercepted.
-
-If the kernel does not allow interception, on other systems, and with --proxy, the program gets the proxy variables
-HTTPS_PROXY and ALL_PROXY instead. A program that ignores these variables is then not inside the VPC.
-
-At an EC2 instance, the program has the instance's address and security groups. Its AWS credentials are those of the
-instance's role, valid for six hours, and it has none if the instance has no role.
-
-Many programs do not report why a connection failed, so the command prints the reason to standard error, once for each
-failure.
-
-` + serverHelp + `
-
---client-cache simulates the DNS cache of the client, including negative answers. Times are on the DNS clock, and the cache ends
-with the command. These caches have names:
-
-` + cacheHelp() + `
+	return `Names resolve through the VPC's resolver, connections come from an address of the subnet, and the cluster's
+CA is trusted. The command needs no root. If a connection fails, it prints the reason to standard error.
 
 Examples:
   postern vpc exec vpc-0123456789abcdef0 -- curl https://API.execute-api.us-west-2.amazonaws.com/test/pets
@@ -80,7 +57,27 @@ Examples:
   postern vpc exec i-0123456789abcdef0 -- aws sts get-caller-identity
   postern vpc exec internet -- curl https://API.execute-api.us-west-2.amazonaws.com/test/pets
   postern vpc exec --name orders vpc-0123456789abcdef0 -- node server.js
-  postern vpc exec onprem --route vpc-0123456789abcdef0 -- curl -H 'x-apigw-api-id: API' https://VPCE-NAME/test/pets`
+  postern vpc exec onprem --route vpc-0123456789abcdef0 -- curl -H 'x-apigw-api-id: API' https://VPCE-NAME/test/pets
+
+The exit code is the program's. As in shells, it is 127 if the program is not found, and 126 if it cannot be run.
+
+On Linux, the command intercepts the connections of the program and all its child processes, except 32-bit programs. A
+connection or datagram to an address that Postern has assigned never reaches the real network. All other traffic is
+unchanged, except by outages: the program still reaches the servers on this machine, and they reach the program.
+Unless you are root, the program cannot gain privileges, so sudo and ping fail; use --proxy for them.
+
+If the kernel does not allow interception, on other systems, and with --proxy, the program gets the proxy variables
+HTTPS_PROXY and ALL_PROXY instead. A program that ignores these variables is then not inside the VPC.
+
+At an EC2 instance, the program has the instance's address and security groups. Its AWS credentials are those of the
+instance's role, valid for six hours, and it has none if the instance has no role.
+
+` + serverHelp + `
+
+--client-cache simulates the DNS cache of the client, including negative answers. Times are on the DNS clock, and the cache ends
+with the command. These caches have names:
+
+` + cacheHelp()
 }
 
 // cacheHelp returns a line for each client cache that has a name.

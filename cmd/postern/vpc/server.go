@@ -23,7 +23,7 @@ const serverHelp = `--name makes the program a server in the VPC: other clients 
 it as NAME.internal, at an address in the subnet. A name with dots is used as it is. The record is in a private hosted zone, which
 is created if necessary. Several programs with one name are a service with several instances. The program listens on this machine
 as usual. Security groups apply to its TCP connections; the command prints which it dropped. APIs call from the VPC's first
-address + 1. Name and address disappear when the program ends.
+address + 1. Name and address disappear when the program exits.
 
 A program at an EC2 instance needs no --name: clients and load balancers reach its ports at the instance's address.`
 

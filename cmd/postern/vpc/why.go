@@ -31,16 +31,8 @@ type whyCmd struct {
 
 // Help is shown by `postern vpc why --help`.
 func (whyCmd) Help() string {
-	return `Follows a request hop by hop, and names the first thing that stops it. For a URL or a stage, the hops are the name, the
-routes, network ACLs and security groups, any load balancer, the TLS handshake, each step that an edge takes, and the
-way to the backend. Every edge, canary and target is followed. For any other target, the command follows only the
-network path.
-
-No request is sent, and no authorizer or backend is called. The client is the one that postern vpc exec would start,
-and need not exist yet. The last line gives the verdict, and names everything that was not checked.
-
-The exit code is 0 if nothing stops the request, 1 if some or all requests are stopped, and 2 if an edge could not be
-asked.
+	return `Follows a request hop by hop, and names the first thing that stops it. No request is sent, and no authorizer
+or backend is called. The client is the one that postern vpc exec would start, and need not exist yet.
 
 Examples:
   postern vpc why offices petstore/prod
@@ -48,7 +40,15 @@ Examples:
   postern vpc why offices https://pets.example.com/pets -X POST --as shop-role
   postern vpc why onprem --route offices vpce-0f1e2d3c4b5a69788
   postern vpc why offices 10.7.1.10 --port 8443
-  postern vpc why eni-0a1b2c3d4e5f60718 vpce-0f1e2d3c4b5a69788 -o json`
+  postern vpc why eni-0a1b2c3d4e5f60718 vpce-0f1e2d3c4b5a69788 -o json
+
+Exit codes:
+  0  Nothing stops the request. The last line names everything that was not checked.
+  1  Some or all requests are stopped.
+  2  An edge could not be asked.
+
+For a URL or a stage, the command follows the whole request, from its DNS name through every edge to the backend. For
+any other target, it follows only the network path.`
 }
 
 // request returns the request that the flags describe.
