@@ -206,7 +206,7 @@ func restartsAfterLapse(t *testing.T, cluster string) {
 	if err := supervisor.Call(t.Context(), http.MethodDelete, "/faults", processes.Unwanted{}, nil); err != nil {
 		t.Fatal(err)
 	}
-	if err := l.EndAllFaults(t.Context()); err == nil || !strings.Contains(err.Error(), "ended early") {
+	if err := l.EndAllFaults(t.Context()); err == nil || !strings.Contains(err.Error(), "disappeared early") {
 		t.Errorf("EndAllFaults = %v, want an error about the early end", err)
 	}
 	if hasDeadNode() {

@@ -72,7 +72,7 @@ func (s *Server) runOutageExpiryLoop(ctx context.Context) error {
 		}
 		attempt, cancel := context.WithTimeout(ctx, time.Minute)
 		if err := admin.ExpireOutages(attempt, s.serviceConfig); err != nil && ctx.Err() == nil {
-			s.cfg.Logger.Info("expired outages can't be ended; retrying", "component", "upkeep", "node", s.cfg.ID, "error", err)
+			s.cfg.Logger.Info("expired outages can't be cleared; retrying", "component", "upkeep", "node", s.cfg.ID, "error", err)
 		}
 		cancel()
 	}

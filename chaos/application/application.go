@@ -209,7 +209,7 @@ func (a *Application) prepare(ctx context.Context) (err error) {
 	}
 	for _, f := range faults.GetFaults() {
 		if f.GetOutage() != "" {
-			return fmt.Errorf("the fault %q is in force; `postern fault clear` ends it", fault.Words(f))
+			return fmt.Errorf("the fault %q is in force; `postern fault clear` clears it", fault.Words(f))
 		}
 	}
 	a.cache = dnsclient.OfProfile(a.clock.profile)

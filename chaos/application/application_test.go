@@ -34,8 +34,8 @@ func TestOpenRefusesWhatCannotBeMeasured(t *testing.T) {
 				t.Error(err)
 			}
 		},
-		"client ended with exit status 1: the request failed": eachRequestRuns(func(*cluster) bool { return false }),
-		"the edges saw no request of the command":             eachRequestRuns(func(*cluster) bool { return true }),
+		"client failed with exit status 1: the request failed": eachRequestRuns(func(*cluster) bool { return false }),
+		"the edges saw no request of the command":              eachRequestRuns(func(*cluster) bool { return true }),
 	} {
 		applicationtest.Run(t, func(t *testing.T, c *cluster) {
 			plant(c)

@@ -46,7 +46,7 @@ func (a *Application) startCommand(ctx context.Context, c experiment.Client, std
 	}
 	return func() error {
 		if err := awaitExit(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
-			return errors.New(strings.TrimSuffix(fmt.Sprintf("%s ended with %v: %s", c.Command[0], err, stderr.lastLine()), ": "))
+			return errors.New(strings.TrimSuffix(fmt.Sprintf("%s failed with %v: %s", c.Command[0], err, stderr.lastLine()), ": "))
 		}
 		return nil
 	}, nil

@@ -98,7 +98,7 @@ func TestVerdictOnTheUsersProgram(t *testing.T) {
 		"exits": {
 			plant: persistentProgram{exitsOnFailure: true}.plant,
 			want:  evidence.Failed,
-			cause: "the command has exited: client ended with exit status 1",
+			cause: "the command has exited: client failed with exit status 1",
 		},
 	} {
 		t.Run(name, test.run)

@@ -27,7 +27,7 @@ var exerciseRequirements = [...]struct {
 	disturbed partSet
 	takes     string
 }{
-	1: {partNodes, "a fault of a node, and a read of earlier writes after all faults have ended"},
+	1: {partNodes, "a fault of a node, and a read of earlier writes after all faults are cleared"},
 	2: {partNodes | partClients, "a fault of a node or of its clients' connections, and reads or writes after it"},
 	3: {partNodes | partEdges, "a fault of a node or an edge, and calls after it"},
 	4: {partNodes | partEdges, "a fault of a node or an edge, and calls after it"},
@@ -38,7 +38,7 @@ var exerciseRequirements = [...]struct {
 	9: {partNodes | partDNS, "a fault of a node or of DNS, and DNS queries after it. " +
 		"After a clock fault or a long DNS delay, the deadline for removed names is unknown"},
 	10: {partNodes | partEdges, "a fault of a node or an edge, a new association after it, and calls by other names at the same time"},
-	11: {partNodes | partEdges | partDNS, "a fault that ends, and a wait for all edges and DNS servers after it. " +
+	11: {partNodes | partEdges | partDNS, "a fault that is cleared, and a wait for all edges and DNS servers after it. " +
 		"If DNS changes propagate slowly, the run does not wait for DNS servers"},
 	12: {partNodes, "a fault of a node, and two nodes that are seen with the same version after it"},
 	13: {partEdges, "a fault of an edge, and forged calls after it"},

@@ -91,7 +91,7 @@ func checkProbeOutputUsable(result any, part string, found bool) error {
 	switch {
 	case part == "status" || part == "headers":
 	case program && status != 0 && !found:
-		return fmt.Errorf("it ended with exit code %d", status)
+		return fmt.Errorf("it returned exit code %d", status)
 	case !program && status >= http.StatusBadRequest && !found:
 		return fmt.Errorf("the answer was %d %s", status, http.StatusText(status))
 	}

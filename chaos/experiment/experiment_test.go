@@ -179,7 +179,7 @@ runtime:
 		`2:1: unknown key "taggs": tags?`,
 		`4:6: the variable has no key, the name in the environment`,
 		`5:40: the type of a variable "integr": must be str, string, int, integer, float, number, bool, bytes or json`,
-		`9:5: the probe "without tolerance" has no tolerance, so nothing says which result is well`,
+		`9:5: the probe "without tolerance" has no tolerance, so nothing says which result is acceptable`,
 		`12:5: "an action" is an action: a hypothesis has probes only`,
 		`14:15: the provider has no url`,
 		`18:20: Postern can't call chaosaws.ec2.actions.stop_instance, a function in Python: call it by a provider of type process, or run this file with Chaos Toolkit`,
@@ -274,8 +274,8 @@ func TestUnanswered(t *testing.T) {
 		want      string // why it is not met
 	}{
 		{lost, program(0, `{"lost": []}`), ""},
-		{lost, program(28, ""), "it ended with exit code 28"},
-		{lost, program(3, `{"lost": []}`), "it ended with exit code 3"},
+		{lost, program(28, ""), "it returned exit code 28"},
+		{lost, program(3, `{"lost": []}`), "it returned exit code 3"},
 		{lost, program(0, "garbage"), `"garbage" is not JSON`},
 		{lost, program(0, ""), `"" is not JSON`},
 		{"target: stdout, path: $.lost, expect: []", program(0, "<p>"), `"<p>" is not JSON`},

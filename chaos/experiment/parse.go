@@ -223,7 +223,7 @@ func (p *parser) requireProbeWithTolerance(a *Activity, why string) {
 	case a.Action:
 		p.errorf(a.At, "%q is an action: %s", a.Name, why)
 	case a.Tolerance == nil && (a.Provider.Postern == nil || a.Provider.Postern.IsMeasurement()):
-		p.reportMissingKey(a.At, "tolerance", "the probe %q has no tolerance, so nothing says which result is well", a.Name)
+		p.reportMissingKey(a.At, "tolerance", "the probe %q has no tolerance, so nothing says which result is acceptable", a.Name)
 	}
 }
 

@@ -1,6 +1,6 @@
 title: The leader is replaced by a new node
 description: >-
-  A node joins under load, and the leader then leaves the cluster for good. No acknowledged write is
+  A node joins under load, and the leader then leaves the cluster permanently. No acknowledged write is
   lost, and the new node reaches the same state as the others.
 steady-state-hypothesis:
   title: Guarantees 1, 12 and 16 are kept

@@ -190,7 +190,7 @@ func (l *Lab) renewUntilEnd(ctx context.Context, id string, h *activeFault) {
 	}
 	h.err = l.client.Call(ending, http.MethodDelete, "/faults", unwanted, &cleared)
 	if refusal, ok := errors.AsType[*processes.ControlError](h.err); ok && refusal.Kind == processes.Usage {
-		h.err = fmt.Errorf("the fault %q ended early: either somebody cleared it, or this machine was too busy to renew it", h.injection.Fault)
+		h.err = fmt.Errorf("the fault %q disappeared early: either somebody cleared it, or this machine was too busy to renew it", h.injection.Fault)
 	}
 	// After an error, the supervisor may already have ended the fault because this process did not renew it in time.
 	if h.err != nil || len(cleared.Lapsed) > 0 {

@@ -28,7 +28,7 @@ func (l *Lab) AwaitRecovery(ctx context.Context) error {
 		select {
 		case <-h.done:
 		case <-ctx.Done():
-			return fmt.Errorf("end the fault %q: %w", h.injection.Fault, context.Cause(ctx))
+			return fmt.Errorf("clear the fault %q: %w", h.injection.Fault, context.Cause(ctx))
 		}
 	}
 	for last := error(nil); ; {

@@ -218,7 +218,7 @@ func (c *historySummary) formatEvidence(l history.Line) string {
 		case l.Kind == history.Fault && l.Call == f.from:
 			return fmt.Sprintf("%s: fault %d begins: %s", formatOffset(l.Call), i+1, f.text)
 		case l.Kind == history.Healed && l.Call == f.to:
-			return fmt.Sprintf("%s: fault %d ends: %s", formatOffset(l.Call), i+1, f.text)
+			return fmt.Sprintf("%s: fault %d is cleared: %s", formatOffset(l.Call), i+1, f.text)
 		case l.Kind == history.Imposed && l.Call >= f.from && l.Call <= f.to:
 			return fmt.Sprintf("%s: fault %d is in force everywhere", formatOffset(l.Call), i+1)
 		}

@@ -125,7 +125,7 @@ func TestWrite(t *testing.T) {
 		"deviated from the hypothesis &#34;The door is open&#34;: after the method, door: exit code 0 instead of 1.", "This machine was too busy.", "door must give <code>1</code>", "1000\n</pre>",
 		"&lt;script&gt;alert(1)", "n2 leads", "postern chaos run shop.yaml", "502 less important lines", "postern: certificate does not match the key", "behind for some seconds",
 		"edge2 and nodes could not reach each other.", "Nobody could reach n1.",
-		">2  links edge2 nodes cut<", "18s: fault 1 begins: process n1 kill", "24s: fault 2 begins: links edge2 nodes cut", "30s: fault 1 ends", // with the numbers of the bars
+		">2  links edge2 nodes cut<", "18s: fault 1 begins: process n1 kill", "24s: fault 2 begins: links edge2 nodes cut", "30s: fault 1 is cleared", // with the numbers of the bars
 	} {
 		if !strings.Contains(page.String(), want) {
 			t.Errorf("the page lacks %q", want)

@@ -100,11 +100,11 @@ func errorFromOutput(output any, action bool) error {
 	result, _ := output.(map[string]any)
 	status, _ := result["status"].(int)
 	if _, program := result["stdout"]; program && status < 0 {
-		return errors.New("a signal ended its program")
+		return errors.New("a signal killed its program")
 	} else if program && status != 0 && action {
 		words := strings.TrimSpace(result["stderr"].(string))
 		lastLine := words[strings.LastIndexByte(words, '\n')+1:]
-		return errors.New(strings.TrimSuffix(fmt.Sprintf("it ended with exit code %d: %s", status, lastLine), ": "))
+		return errors.New(strings.TrimSuffix(fmt.Sprintf("it returned exit code %d: %s", status, lastLine), ": "))
 	}
 	if status >= http.StatusBadRequest && action {
 		return fmt.Errorf("the answer was %d %s", status, http.StatusText(status))

@@ -140,7 +140,7 @@ func (p *program) stop(gently bool) {
 	why := ""
 	switch {
 	case crashed && !state.Success():
-		why = "it ended by itself: "
+		why = "it exited by itself: "
 	case asked && !exitedCleanlyOnSignal(state):
 		why = "it was asked to end, and reported a failure: "
 	}
@@ -165,7 +165,7 @@ func exitedCleanlyOnSignal(state *os.ProcessState) bool {
 		status.Signal() == syscall.SIGTERM || status.Signal() == syscall.SIGKILL
 }
 
-var errProgramExited = errors.New("the program has ended")
+var errProgramExited = errors.New("the program has exited")
 
 // applyOperation applies one of experiment.Operations to the program.
 func (p *program) applyOperation(ctx context.Context, operation string) error {

@@ -176,7 +176,7 @@ func settingValueOf(probe *Run, a *experiment.Activity) (any, error) {
 		}
 		if text, ok := m["stdout"].(string); ok {
 			if m["status"] != 0 {
-				return nil, fmt.Errorf("the program of the probe %q ended with exit code %v: %s", probe.name, m["status"], m["stderr"])
+				return nil, fmt.Errorf("the program of the probe %q returned exit code %v: %s", probe.name, m["status"], m["stderr"])
 			}
 			return trimTrailingNewlines(text), nil
 		}

@@ -56,5 +56,5 @@ func (r *execution) judgeStalenessLowerBound(ms float64, unseen int, tolerance *
 	}
 	return nil, inconclusiveError{fmt.Errorf(
 		"the staleness is at least %g ms, but its true value is unknown, because %d commits did not become visible; "+
-			"end the fault before the probe, or speed a slow DNS profile up with --dns-speed", ms, unseen)}
+			"clear the fault before the probe, or speed a slow DNS profile up with --dns-speed", ms, unseen)}
 }

@@ -86,7 +86,7 @@ func whyFaultHadNoHits(f fault.Fault) string {
 	case f.Effect == fault.Memory:
 		return "the process stayed below the limit"
 	case f.Effect == fault.Loop:
-		return "it ended before its first interval had passed"
+		return "it was cleared before its first interval had passed"
 	}
 	return "the clock kept its normal speed"
 }
@@ -154,7 +154,7 @@ func earlyBackgroundFindings(j *runner.Journal) (findings []Finding) {
 			continue
 		}
 		if !slices.ContainsFunc(all, func(d disruption) bool { return d.From.Before(time.Time(r.End)) }) {
-			why := fmt.Sprintf("it ended after %.1f s, before the first fault began; let it run longer, or start it later", r.Duration)
+			why := fmt.Sprintf("it finished after %.1f s, before the first fault began; let it run longer, or start it later", r.Duration)
 			findings = append(findings, Finding{Kind: "step", Name: r.Name(), Result: NotTested, Why: why})
 		}
 	}
@@ -243,7 +243,7 @@ func judgeFaultExposure(e *experiment.Experiment, j *runner.Journal) (result Res
 		}
 	}
 	if len(earlyBackgroundFindings(j)) > 0 {
-		return NotExercised, "a background step ended too early"
+		return NotExercised, "a background step finished too early"
 	}
 	if hasAction(e) && !slices.ContainsFunc(e.Hypothesis.Probes, func(a *experiment.Activity) bool { return !a.Dry }) {
 		return NotTested, "its probes are all dry"

@@ -86,7 +86,7 @@ func describeHeldRequest(j *runner.Journal, seen *usertraffic.Coverage, judged u
 	}
 	for _, f := range faultsOf(j) {
 		if wait := waitDuring(f.period, toleratesWaits); f.known && wait > 0 {
-			return fmt.Sprintf("A request of your client had waited for %.1f s when the fault of the step %q ended", wait.Seconds(), f.step.Name())
+			return fmt.Sprintf("A request of your client had waited for %.1f s when the fault of the step %q was cleared", wait.Seconds(), f.step.Name())
 		}
 	}
 	if wait := waitDuring(usertraffic.Period{From: judged.From, To: j.MethodEnd()}, true); wait > 0 {

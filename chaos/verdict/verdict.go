@@ -241,7 +241,7 @@ func judgeFaultSteps(j *runner.Journal, drawn bool) (findings []Finding, warning
 // active for less than a second.
 func whyFaultCutShort(j *runner.Journal, r *runner.Run) (why string, untested bool) {
 	lasted, wanted, ok := j.FaultDuration(r)
-	const advice = "the fault ended with the experiment after %.1f s%s; to let it run longer, add pauses: {after: %.0f}"
+	const advice = "the fault was cleared when the experiment finished, after %.1f s%s; to let it run longer, add pauses: {after: %.0f}"
 	switch {
 	case ok && wanted == 0 && lasted < Brief:
 		return fmt.Sprintf(advice, lasted.Seconds(), "", 5.0), false

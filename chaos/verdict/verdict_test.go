@@ -52,14 +52,14 @@ func TestOf(t *testing.T) {
 		},
 		"step that exits with 7": {
 			text:     "method: [{type: action, name: add, provider: {type: process, path: sh, arguments: [-c, 'echo no proxy >&2; exit 7']}}]",
-			headline: "Not done", says: `The step "add" could not be performed: it ended with exit code 7: no proxy.`, code: 2,
+			headline: "Not done", says: `The step "add" could not be performed: it returned exit code 7: no proxy.`, code: 2,
 		},
 		"probe without its program": {text: "method: [{type: probe, name: look, provider: {type: process, path: no-such-program}}]", headline: "Not done", says: `"look" could not be performed`, code: 2},
 		"probe without an answer": {
 			text:     door("'true'") + "method: [{type: action, name: a, provider: {type: process, path: 'true'}}, {type: probe, name: shop, provider: {type: process, path: sleep, timeout: 0.1, arguments: [60]}}]",
 			headline: "Not done", says: `"There is a door" held. The step "shop" could not be performed: sleep did not end within 100ms.`, code: 2,
 		},
-		"probe that a signal ends": {text: "method: [{type: probe, name: p, provider: {type: process, path: sh, arguments: [-c, 'kill -9 $$$']}}]", headline: "Not done", says: `The step "p" could not be performed: a signal ended its program.`, code: 2},
+		"probe that a signal ends": {text: "method: [{type: probe, name: p, provider: {type: process, path: sh, arguments: [-c, 'kill -9 $$$']}}]", headline: "Not done", says: `The step "p" could not be performed: a signal killed its program.`, code: 2},
 		"guarantee in the method":  {text: "method: [{type: probe, name: g, provider: {type: postern, guarantee: 3}}]", headline: "Deviated", says: `The step "g" deviated: guarantee 3 is violated.`, code: 1},
 		"guarantee in the method that nothing broke": {
 			text: "method: [{type: probe, name: g, provider: {type: postern, guarantee: 2}}]", verdicts: []check.Verdict{{Guarantee: 2, Result: check.NotExercised}},
@@ -74,7 +74,7 @@ func TestOf(t *testing.T) {
 		},
 		"program that dies": {
 			text:     "method: [{type: probe, name: wait, provider: {type: process, path: sleep, arguments: [0.2]}}]\nextensions: [{name: postern, programs: [{name: shop, path: sh, arguments: [-c, exit 3]}]}]",
-			headline: "Failed", says: `The program "shop" failed: it ended by itself: exit status 3.`, code: 1,
+			headline: "Failed", says: `The program "shop" failed: it exited by itself: exit status 3.`, code: 1,
 		},
 		"safeguard": {
 			text: "controls: [{name: s, provider: {type: python, module: chaosaddons.controls.safeguards, arguments: {probes: [{type: probe, name: enough, tolerance: 0, provider: {type: process, path: 'false'}}]}}}]\n" + step,

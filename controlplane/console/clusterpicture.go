@@ -71,7 +71,7 @@ func (c processCard) Kind() string {
 func (c processCard) News() string {
 	switch {
 	case c.State == condition.Ended:
-		return c.Name + " has ended"
+		return c.Name + " has exited"
 	case c.State == condition.NoLeader:
 		return c.Name + " has no leader"
 	case c.State == condition.Ready && c.Upstream != "":

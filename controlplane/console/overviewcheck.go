@@ -10,13 +10,13 @@ import (
 
 // projectCheck is the result of `postern check`, as far as a node gets within one page.
 type projectCheck struct {
-	// Findings lists the first faults and doubts that are no warnings. More counts the remaining ones.
+	// Findings lists the first defects and doubts that are no warnings. More counts the remaining ones.
 	Findings []*adminv1.Finding
 	More     int
 	// Checked and Total count APIs.
 	Checked, Total int
 	VPCs           int
-	Faults         int
+	Defects        int
 }
 
 // slowCheck is the duration from which a user's check is not repeated for every reload of the page.
@@ -47,7 +47,7 @@ func (v *visit) runCheck() (projectCheck, error) {
 	c := projectCheck{Checked: len(response.GetApis()), Total: int(response.GetTotalApis()), VPCs: len(response.GetNetworks())}
 	for _, f := range response.GetFindings() {
 		if f.GetSeverity() == adminv1.Severity_SEVERITY_FAULT {
-			c.Faults++
+			c.Defects++
 		}
 		// Warnings have a panel of their own.
 		if f.GetSeverity() != adminv1.Severity_SEVERITY_NOTE && !f.GetWarning() {

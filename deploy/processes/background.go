@@ -56,7 +56,7 @@ func Launch(ctx context.Context, cfg SupervisorConfig, command []string, report 
 	if err := to.Encode(order{cfg.Binary, cfg.Dir, cfg.Layout, settings}); err != nil {
 		return errors.Join(fmt.Errorf("start the supervisor: %w", err), cmd.Wait())
 	}
-	failure := errors.New("the supervisor ended before the cluster was ready")
+	failure := errors.New("the supervisor exited before the cluster was ready")
 	for from := json.NewDecoder(out); ; {
 		var p Progress
 		if err := from.Decode(&p); err != nil {

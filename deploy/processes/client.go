@@ -59,7 +59,7 @@ func Find(dir string) (*Client, error) {
 		return &Client{Dir: dir, State: state}, nil
 	}
 	if left := orphanedMembers(dir, state); len(left) > 0 {
-		return nil, fmt.Errorf("the supervisor of the cluster in %s has died, and %s still runs: `postern cluster down%s` ends it", dir, strings.Join(left, ", "), DirFlag(dir))
+		return nil, fmt.Errorf("the supervisor of the cluster in %s has died, and %s still runs: `postern cluster down%s` stops it", dir, strings.Join(left, ", "), DirFlag(dir))
 	}
 	return nil, fmt.Errorf("the cluster in %s does not run: `postern cluster up%s` starts it", dir, DirFlag(dir))
 }

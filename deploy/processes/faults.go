@@ -276,7 +276,7 @@ func (f *Faults) renewLease(id string, lasting time.Duration) (Held, error) {
 	defer f.mu.Unlock()
 	i := slices.IndexFunc(f.leases, func(l *lease) bool { return l.id == id })
 	if i < 0 {
-		return Held{}, usageError("fault %q: it has ended", id)
+		return Held{}, usageError("fault %q: it has expired or was cleared", id)
 	}
 	f.leases[i].until = time.Now().Add(lasting)
 	return f.leases[i].describe(), nil

@@ -65,7 +65,7 @@ func killOrphans(ctx context.Context, dir string, state *State) error {
 		}
 		for inUse(folder) {
 			if !sched.Sleep(ctx, pollInterval) {
-				return fmt.Errorf("%s still runs: a process uses %s; end it first", m.Name, folder)
+				return fmt.Errorf("%s still runs: a process uses %s; stop it first", m.Name, folder)
 			}
 		}
 	}

@@ -15,8 +15,8 @@ type Partition struct {
 	Groups [][]string `json:"groups"`
 }
 
-// Parted is the response to a Partition. It lists the groups by member name.
-type Parted struct {
+// PartitionResult is the response to a Partition. It lists the groups by member name.
+type PartitionResult struct {
 	Groups [][]string `json:"groups"`
 }
 
@@ -25,7 +25,7 @@ func (s *Supervisor) partitionGroups(ctx context.Context, p Partition) (any, err
 	if len(p.Groups) == 0 {
 		return nil, usageError("a partition needs a group of processes, such as: leader")
 	}
-	var out Parted
+	var out PartitionResult
 	grouped := map[string]bool{}
 	for _, selectors := range p.Groups {
 		members, err := s.selectMembers(ctx, selectors)
@@ -88,13 +88,13 @@ func (s *Supervisor) arePartitioned(a, b []string) bool {
 // healPartitions ends all partitions.
 func (s *Supervisor) healPartitions(ctx context.Context) (any, error) {
 	s.mu.Lock()
-	parted := s.partitions
+	partitions := s.partitions
 	s.partitions = nil
 	s.mu.Unlock()
 	var ids []string
 	// Clear only the partitions that are still in force. Some may already have been cleared by other means.
 	for _, held := range s.faults.List() {
-		if slices.Contains(parted, held.ID) {
+		if slices.Contains(partitions, held.ID) {
 			ids = append(ids, held.ID)
 		}
 	}

@@ -274,7 +274,7 @@ func (p *Process) AwaitReady(ctx context.Context) error {
 		}
 		select {
 		case <-p.Ended():
-			return fmt.Errorf("%s ended with exit code %d before it was ready", p.ID, p.ExitCode())
+			return fmt.Errorf("%s stopped with exit code %d before it was ready", p.ID, p.ExitCode())
 		case <-ctx.Done():
 			return fmt.Errorf("%s: %w: %w", p.ID, context.Cause(ctx), err)
 		case <-time.After(pollInterval):

@@ -55,7 +55,7 @@ func Unfinished(name string) Suite {
 	s.Add(Case{
 		Name:  "the run has a result",
 		Class: "run",
-		Error: &Message{Message: "The run has no result: it could not start, or it was ended. What it printed says why."},
+		Error: &Message{Message: "The run has no result: it could not start, or it was stopped. What it printed says why."},
 	})
 	return s
 }

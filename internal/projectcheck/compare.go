@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Expect adds a fault for each difference between the report and the access in a file with a name.
+// Expect adds a defect for each difference between the report and the access in a file with a name.
 func (r *Report) Expect(name string, expected File) {
 	actual := FileOf(r)
 	for _, stage := range sortedUnion(slices.Collect(maps.Keys(expected)), slices.Collect(maps.Keys(actual))) {

@@ -8,7 +8,7 @@ import (
 	"github.com/posternhq/postern/internal/junit"
 )
 
-// JUnit returns a test case for each fault and doubt, and one for each stage that has neither.
+// JUnit returns a test case for each defect and doubt, and one for each stage that has neither.
 func (r *Report) JUnit() junit.Suite {
 	suite := junit.Suite{Name: "check"}
 	// Some viewers merge test cases with equal names.

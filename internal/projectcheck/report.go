@@ -19,7 +19,7 @@ import (
 type Report struct {
 	// Stages is sorted by name.
 	Stages []Stage `json:"stages"`
-	// Findings lists the faults, then the doubts, and then the notes.
+	// Findings lists the defects, then the doubts, and then the notes.
 	Findings  []Finding `json:"findings"`
 	APIs      int       `json:"apis"`
 	VPCs      int       `json:"vpcs"`
@@ -59,7 +59,8 @@ type Access struct {
 // Severity says how a finding affects the exit code.
 type Severity string
 
-// A fault fails the check, a doubt makes it inconclusive, and a note has no effect.
+// A defect fails the check, a doubt makes it inconclusive, and a note has no effect. The severity of a defect is
+// spelled "fault", because scripts match it.
 const (
 	Fault Severity = "fault"
 	Doubt Severity = "doubt"
@@ -215,7 +216,7 @@ func Settle(ctx context.Context, admin adminv1.AdminClient, timeout time.Duratio
 	}, nil
 }
 
-// AddUnsettled adds the doubt that Settle has returned. Faults become doubts, because they may only be temporary.
+// AddUnsettled adds the doubt that Settle has returned. Defects become doubts, because they may only be temporary.
 func (r *Report) AddUnsettled(doubt Finding) {
 	for i, f := range r.Findings {
 		if f.Severity == Fault {
@@ -256,13 +257,13 @@ func (r *Report) Result() evidence.Result {
 	} else {
 		deployed.Miss("There is no deployed API to judge. Deploy the project first, or name a command that deploys it: postern check -- COMMAND.")
 	}
-	faultless := result.Require("The project has no fault")
-	if faults := len(r.Open(Fault)); faults == 1 {
-		faultless.Fail("The check has found 1 fault.")
-	} else if faults > 1 {
-		faultless.Fail("The check has found %d faults.", faults)
+	sound := result.Require("The project has no defect")
+	if defects := len(r.Open(Fault)); defects == 1 {
+		sound.Fail("The check has found 1 defect.")
+	} else if defects > 1 {
+		sound.Fail("The check has found %d defects.", defects)
 	}
-	faultless.Observe("The check has found no fault.")
+	sound.Observe("The check has found no defect.")
 	for _, f := range r.Open(Doubt) {
 		result.AddDoubt(f.Kind, "%s", f.Cause)
 	}

@@ -90,7 +90,7 @@ func RunShim(ctx context.Context, args []string, run func(*exec.Cmd) error) erro
 	}
 	text, err := os.ReadFile(args[0])
 	if err != nil {
-		return fmt.Errorf("postern check has ended: %w", err)
+		return fmt.Errorf("postern check has exited: %w", err)
 	}
 	var l layout
 	if err := json.Unmarshal(text, &l); err != nil {

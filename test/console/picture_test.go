@@ -96,7 +96,7 @@ func TestClusterPicture(t *testing.T) {
 
 	others := slices.DeleteFunc([]string{"n1", "n2", "n3", "n4", "n5"}, func(n string) bool { return n == first || n == second })
 	b.order("Kill " + others[2])
-	b.until(others[2] + " has ended")
+	b.until(others[2] + " has exited")
 	postern("fault", "add", "links", second, others[1], "delay", "40ms", "--for", "10m")
 	b.draws("#replication path.slow")
 	const deliveredEverywhere = `#summary[data-news$="all 3 edges"]`

@@ -36,7 +36,7 @@ func TestClusterPage(t *testing.T) {
 		"killed n":                   2,
 		"without the first leader":   2,
 		"no leader":                  1,
-		"parted: n":                  1,
+		"partitioned: n":             1,
 		"healed":                     1,
 		"restored version":           1,
 		"stopped":                    1,

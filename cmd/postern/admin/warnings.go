@@ -102,9 +102,9 @@ func printWarnings(g *cli.Globals, answer *adminv1.ListWarningsResponse, faults 
 	}
 	switch {
 	case len(list) == 0 && len(faults) > 0:
-		cli.Fprintln(g.Stdout, "Postern is not more lenient than AWS here, but the faults above make postern check fail.")
+		cli.Fprintln(g.Stdout, "Postern is not more lenient than AWS here, but the defects above make postern check fail.")
 	case len(list) == 0 && len(gaps) > 0:
-		cli.Fprintln(g.Stdout, "Postern has found no fault, but it cannot check everything.")
+		cli.Fprintln(g.Stdout, "Postern has found no defect, but it cannot check everything.")
 	case len(list) == 0:
 		cli.Fprintln(g.Stdout, "No warnings.")
 	case !answer.GetStrict():

@@ -47,19 +47,19 @@ func groups(words []string) (out [][]string) {
 }
 
 func (c *partitionCmd) Run(ctx context.Context, g *cli.Globals) error {
-	var parted processes.Parted
-	if err := c.Call(ctx, "POST", "/partition", processes.Partition{Groups: groups(c.Groups)}, &parted); err != nil {
+	var result processes.PartitionResult
+	if err := c.Call(ctx, "POST", "/partition", processes.Partition{Groups: groups(c.Groups)}, &result); err != nil {
 		return err
 	}
 	if g.Output == "json" {
-		cli.JSON(g.Stdout, parted)
+		cli.JSON(g.Stdout, result)
 		return nil
 	}
 	var names []string
-	for _, group := range parted.Groups {
+	for _, group := range result.Groups {
 		names = append(names, strings.Join(group, ","))
 	}
-	cli.Fprintf(g.Stdout, "parted: %s\n", strings.Join(names, " | "))
+	cli.Fprintf(g.Stdout, "partitioned: %s\n", strings.Join(names, " | "))
 	return nil
 }
 
@@ -96,7 +96,7 @@ func printRemainingFaults(w io.Writer, faults []processes.Held) {
 	if len(faults) == 0 {
 		return
 	}
-	cli.Fprintln(w, "Other faults are still active, and `postern fault clear` ends them:")
+	cli.Fprintln(w, "Other faults are still active, and `postern fault clear` clears them:")
 	for _, held := range faults {
 		cli.Fprintf(w, "  %s\n", held.Fault.String())
 	}

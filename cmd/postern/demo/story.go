@@ -119,7 +119,7 @@ func (s *story) startBackend() error {
 	}))
 	go func() {
 		if err := s.backend.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
-			s.g.Logger(slog.LevelWarn).Error("pet store ended", "component", "demo", "error", err)
+			s.g.Logger(slog.LevelWarn).Error("pet store stopped", "component", "demo", "error", err)
 		}
 	}()
 	return nil

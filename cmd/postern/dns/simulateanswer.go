@@ -61,9 +61,9 @@ func distributions(r *simulate.Result, operation string) []distribution {
 		{"authority", "name servers, each", &r.Authority},
 		{"insync", "INSYNC", &r.Insync},
 		{"resolver_first", "resolvers, first", &r.ResolverFirst},
-		{"resolver_good", "resolvers, for good", &r.ResolverGood},
+		{"resolver_good", "resolvers, permanently", &r.ResolverGood},
 		{"client_first", "clients, first", &r.ClientFirst},
-		{"client_good", "clients, for good", &r.ClientGood},
+		{"client_good", "clients, permanently", &r.ClientGood},
 		{"wrong", wrongAnswer(operation), &r.Wrong},
 		{"wrong_after_insync", wrongAnswer(operation) + " after INSYNC", &r.Late},
 	}
@@ -213,7 +213,7 @@ func (a *simulateJSON) print(g *cli.Globals) {
 func (a *simulateJSON) printComparison(g *cli.Globals) {
 	wrong := wrongAnswer(a.Operation)
 	rows := [][]string{
-		append(append([]string{"CLIENTS, FOR GOOD"}, timeHeader...), wrong, "after INSYNC", "SERVFAIL", "queries to name servers"),
+		append(append([]string{"CLIENTS, PERMANENTLY"}, timeHeader...), wrong, "after INSYNC", "SERVFAIL", "queries to name servers"),
 	}
 	for i := range a.Settings {
 		s := &a.Settings[i]

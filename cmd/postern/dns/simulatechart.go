@@ -41,9 +41,9 @@ func simulationChart(c *simulateCmd, a *simulateJSON, all []played) string {
 		s := &a.Settings[0]
 		curves = []curve{
 			{"name servers", chart.Series(2), &all[0].Authority, s.time("authority")},
-			{"resolvers, for good", chart.Series(0), &all[0].ResolverGood, s.time("resolver_good")},
+			{"resolvers, permanently", chart.Series(0), &all[0].ResolverGood, s.time("resolver_good")},
 			{"clients, first answer", chart.Series(1) + " " + chart.Dashed, &all[0].ClientFirst, s.time("client_first")},
-			{"clients, for good", chart.Series(1), &all[0].ClientGood, s.time("client_good")},
+			{"clients, permanently", chart.Series(1), &all[0].ClientGood, s.time("client_good")},
 		}
 	} else {
 		if !strings.HasPrefix(c.Sweep, "profile=") {

@@ -99,7 +99,7 @@ func nodeProblems(n *adminv1.Node, hasLeader bool) (all []finding) {
 		fix := "start or resume it, or repair its connection to the other nodes"
 		// Removing a node is a write, which needs a leader.
 		if hasLeader {
-			fix += "; if it is gone for good: postern admin peers remove " + n.GetId()
+			fix += "; if it is gone permanently: postern admin peers remove " + n.GetId()
 		}
 		all = append(all, problem(name, "it can't be reached at "+n.GetAddress(), fix))
 	}

@@ -30,7 +30,7 @@ func ports(ctx context.Context) finding {
 		}
 	}
 	if len(taken) > 0 {
-		return problem("ports", "used by other programs: "+strings.Join(taken, ", "), "end them (`ss -ltnp` names them on Linux, `lsof -iTCP -sTCP:LISTEN` on macOS), or start the cluster with --ports auto")
+		return problem("ports", "used by other programs: "+strings.Join(taken, ", "), "stop them (`ss -ltnp` names them on Linux, `lsof -iTCP -sTCP:LISTEN` on macOS), or start the cluster with --ports auto")
 	}
 	return good("ports", "those of a local cluster are free")
 }

@@ -179,7 +179,7 @@ func (c *addCmd) Run(ctx context.Context, g *cli.Globals) error {
 		say(g.Stdout, "for "+c.For.String())
 		return nil
 	case len(command) > 0:
-		say(g.Stderr, "until "+command[0]+" ends")
+		say(g.Stderr, "until "+command[0]+" exits")
 		return held.during(ctx, func(context.Context) error { return cli.RunProgram(g, command) })
 	}
 	say(g.Stdout, "until Ctrl-C")
@@ -232,7 +232,7 @@ func (h holder) during(ctx context.Context, do func(context.Context) error) erro
 			case err == nil:
 				last = time.Now()
 			case ctx.Err() == nil && (refused != nil || time.Since(last) > fault.Lease):
-				cancel(fmt.Errorf("the fault has ended early: %w", err))
+				cancel(fmt.Errorf("the fault disappeared early: %w", err))
 			}
 		}
 	}()

@@ -116,16 +116,16 @@ func (c *clearCmd) Run(ctx context.Context, g *cli.Globals) error {
 		}{cleared, records})
 	} else {
 		for _, f := range records {
-			cli.Fprintf(g.Stdout, "%s has ended\n", f.Fault)
+			cli.Fprintf(g.Stdout, "%s is cleared\n", f.Fault)
 		}
 		for _, f := range cleared.Cleared {
-			cli.Fprintf(g.Stdout, "%s has ended\n", f.Fault)
+			cli.Fprintf(g.Stdout, "%s is cleared\n", f.Fault)
 		}
 		if len(c.IDs) == 0 && len(cleared.Clean) > 0 {
 			cli.Fprintf(g.Stdout, "no faults in %s\n", strings.Join(cleared.Clean, ", "))
 		}
 		for _, name := range slices.Sorted(maps.Keys(cleared.Silent)) {
-			cli.Fprintf(g.Stderr, "%s has not confirmed: %s; its faults end within %s of its own time\n",
+			cli.Fprintf(g.Stderr, "%s has not confirmed: %s; its faults expire within %s of its own time\n",
 				name, cleared.Silent[name], fault.Lease)
 		}
 	}

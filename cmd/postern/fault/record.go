@@ -48,7 +48,7 @@ func (r record) during(ctx context.Context, do func(context.Context) error) erro
 	_, ended := r.client.ClearDnsFaults(ending, &adminv1.ClearDnsFaultsRequest{Ids: []string{r.id}})
 	// NotFound means that the fault was already cleared.
 	if ended != nil && status.Code(ended) != codes.NotFound {
-		err = errors.Join(err, fmt.Errorf("the fault is still in force; `postern fault clear %s` ends it: %w", r.id, ended))
+		err = errors.Join(err, fmt.Errorf("the fault is still in force; `postern fault clear %s` clears it: %w", r.id, ended))
 	}
 	return err
 }
@@ -108,7 +108,7 @@ func (c *clearCmd) records(ctx context.Context, g *cli.Globals) error {
 		return nil
 	}
 	for _, f := range cleared {
-		cli.Fprintf(g.Stdout, "%s has ended\n", f.Fault)
+		cli.Fprintf(g.Stdout, "%s is cleared\n", f.Fault)
 	}
 	if len(cleared) == 0 {
 		cli.Fprintln(g.Stdout, "no faults")

@@ -71,12 +71,12 @@ func TestFaultsOfAnyCluster(t *testing.T) {
 	if f := list.Faults; len(f) != 2 || f[0].Fault != "dns ns3 lag 5m" || f[0].LeftMS <= 0 || f[0].LeftMS > 600_000 || f[1].ID != "eni-late@us-west-2a" {
 		t.Errorf("the list is %+v", list)
 	}
-	did("dns ns3 lag 5m has ended\n", "clear", "dns-lag@ns3")
+	did("dns ns3 lag 5m is cleared\n", "clear", "dns-lag@ns3")
 	// A fault lasts as long as the program.
-	if _, stderr, code := postern("add", "dns", "all", "down", "--", "false"); code != 1 || !strings.Contains(stderr, "until false ends") {
+	if _, stderr, code := postern("add", "dns", "all", "down", "--", "false"); code != 1 || !strings.Contains(stderr, "until false exits") {
 		t.Errorf("while a program runs: exit %d, %s", code, stderr)
 	}
-	did("endpoints us-west-2a late 30s has ended\n", "clear")
+	did("endpoints us-west-2a late 30s is cleared\n", "clear")
 	did("no faults\n", "clear")
 
 	_, stderr, code := postern("add", "disk", "leader", "hang", "--for", "1s")

@@ -140,7 +140,7 @@ const muchElsewhere = 5
 func warnBusy(g *cli.Globals, runs []policybench.Run) {
 	most := slices.MaxFunc(runs, func(a, b policybench.Run) int { return cmp.Compare(a.Elsewhere, b.Elsewhere) })
 	if most.Elsewhere > muchElsewhere {
-		cli.Fprintf(g.Stderr, "warning: this machine is busy: other processes took up to %g %% of the processors meanwhile. "+
+		cli.Fprintf(g.Stderr, "warning: this machine is busy: other processes took up to %g %% of the CPU time meanwhile. "+
 			"Expect faster results on an idle machine; CPU ns is the least affected column.\n", most.Elsewhere)
 	}
 }

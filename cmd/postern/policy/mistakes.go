@@ -36,7 +36,7 @@ func (m *mistakes) warn(position int, messages []string) {
 	m.impossible++
 	switch {
 	case m.impossible == maxWarned+1:
-		cli.Fprintf(m.g.Stderr, "warning: %s: more requests have mistakes, which are not listed\n", m.file)
+		cli.Fprintf(m.g.Stderr, "warning: %s: more requests have errors, which are not listed\n", m.file)
 	case m.impossible <= maxWarned:
 		for _, message := range messages {
 			if m.file == "" {
@@ -52,7 +52,7 @@ func (m *mistakes) warn(position int, messages []string) {
 func (m *mistakes) require(result *evidence.Result) {
 	possible := result.Require("An edge could see every request").Routine()
 	if m.impossible > 0 {
-		possible.Miss("No edge could see %s; correct the mistakes that the warnings name.", cli.Counted(m.impossible, "request"))
+		possible.Miss("No edge could see %s; correct the errors that the warnings name.", cli.Counted(m.impossible, "request"))
 		result.Exclude("Real requests have other values than those with a warning, and may meet a Deny that was missed here.")
 		return
 	}

@@ -58,7 +58,7 @@ func (e Evidence) Obstacle(p *adminv1.Place, version uint64) (Obstacle, bool) {
 }
 
 // ConfirmFix is the advice for the placeholder that blocks the waits of a cluster that replaces another cluster.
-const ConfirmFix = "stop the old cluster's nodes for good, and every edge and DNS server that postern status does not " +
+const ConfirmFix = "stop the old cluster's nodes permanently, and every edge and DNS server that postern status does not " +
 	"show as ready. Then run: postern admin places confirm"
 
 // unreachableFix returns the advice for an unreachable place. The advice names the process, so that all places of one
@@ -79,11 +79,11 @@ func unreachableFix(p *adminv1.Place) string {
 	case strings.HasPrefix(p.GetId(), "unlisted~restore/"):
 		return ConfirmFix
 	case retired:
-		return "wait until its --max-staleness has passed; if it had no such limit and is gone for good: " + remove
+		return "wait until its --max-staleness has passed; if it had no such limit and is gone permanently: " + remove
 	case expires:
-		return repair + "if it is gone for good, " + expiry
+		return repair + "if it is gone permanently, " + expiry
 	}
-	return repair + "if it is gone for good: " + remove
+	return repair + "if it is gone permanently: " + remove
 }
 
 // worstStep returns the DNS change, up to the given version, that holds a place back the longest.
@@ -148,7 +148,7 @@ func (e Evidence) ofStep(s Step) Obstacle {
 		o.running(time.Until(s.UntilWall), left)
 	}
 	if len(e.Faults) > 0 {
-		o.Fix += ". Active DNS faults (" + Names(e.Faults, 3) + ") can affect new changes too: postern fault clear ends them"
+		o.Fix += ". Active DNS faults (" + Names(e.Faults, 3) + ") can affect new changes too: postern fault clear clears them"
 	}
 	return o
 }
