@@ -3,6 +3,7 @@ package processes
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -81,7 +82,11 @@ func (f *Faults) storeInCluster(ctx context.Context, l *lease) error {
 		}
 		return f.callAdmin(context.Background(), w.removeFromCluster)
 	}
-	return f.writeRecord(ctx, w)
+	if err := f.writeRecord(ctx, w); err != nil {
+		// The user reads this error, so omit gRPC's prefix.
+		return errors.New(status.Convert(err).Message())
+	}
+	return nil
 }
 
 // removeFromCluster removes the record.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net/http"
 	"os"
 	"strconv"
 	"strings"
@@ -76,9 +77,12 @@ func plain(err error) string {
 // errNoPreface is gRPC's error for a server that accepts the connection, but does not speak HTTP/2.
 var errNoPreface = errors.New("error reading server preface")
 
+// errNoTLS is the TLS client's error for a server that responds in another protocol.
+var errNoTLS = errors.New("first record does not look like a TLS handshake")
+
 // connectionError restores the cause of a failed connection, of which gRPC reports only the message.
 func connectionError(message string) error {
-	for _, cause := range []error{x509.UnknownAuthorityError{}, errNoPreface} {
+	for _, cause := range []error{x509.UnknownAuthorityError{}, errNoPreface, errNoTLS} {
 		if strings.Contains(message, cause.Error()) {
 			return cause
 		}
@@ -93,6 +97,8 @@ func whereToLook(err error) string {
 		return "set --api-ca or POSTERN_API_CA to the cluster's CA certificate, ca.pem in a node's data directory"
 	case errors.Is(err, errNoPreface):
 		return "the server may expect TLS: try an https:// URL in --api. If this is a local cluster, all of its nodes may be down"
+	case errors.Is(err, errNoTLS), errors.Is(err, http.ErrSchemeMismatch):
+		return "the server does not use TLS: try an http:// URL in --api"
 	}
 	return "is a cluster running? `postern dev` starts one; --api, POSTERN_API or AWS_ENDPOINT_URL sets its URL"
 }

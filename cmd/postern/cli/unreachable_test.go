@@ -51,6 +51,9 @@ func TestAdviceForAnUnreachableCluster(t *testing.T) {
 	distrusting := &tls.Config{RootCAs: x509.NewCertPool()}
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: distrusting}}
 	_, overHTTP := client.Get(server.URL)
+	withoutTLS := httptest.NewServer(http.NotFoundHandler())
+	defer withoutTLS.Close()
+	_, wrongScheme := client.Get("https://" + withoutTLS.Listener.Addr().String())
 	for _, row := range []struct {
 		err  error
 		want string
@@ -59,6 +62,8 @@ func TestAdviceForAnUnreachableCluster(t *testing.T) {
 		{&smithyhttp.RequestSendError{Err: io.EOF}, "is a cluster running?"},
 		{call(server.Listener, credentials.NewTLS(distrusting)), "--api-ca"},
 		{call(stranger, insecure.NewCredentials()), "may expect TLS"},
+		{&smithyhttp.RequestSendError{Err: wrongScheme}, "try an http:// URL"},
+		{call(withoutTLS.Listener, credentials.NewTLS(distrusting)), "try an http:// URL"},
 	} {
 		if got := plain(row.err); !strings.Contains(got, row.want) {
 			t.Errorf("got %q, want the advice %q", got, row.want)
