@@ -79,7 +79,7 @@ func fixOfHop(h *adminv1.Hop) string {
 	case h.GetReason() == hopv1.Reason_REASON_NO_OBJECT:
 		return "Upload the object, or correct the key in the integration's URI."
 	case isFailedLookup(h):
-		return "End the faults of the name servers, or correct the records and Resolver rules of the name. " +
+		return "Clear the faults of the name servers, or correct the records and Resolver rules of the name. " +
 			"`postern dns explain` shows which."
 	}
 	return fixes[h.GetKind()]
@@ -104,8 +104,8 @@ var fixes = map[string]string{
 	hopkind.Integration: "Correct the integration, or the function that it calls, and then deploy the API again.",
 	hopkind.Permission:  "Allow the call in the policies of the integration's role.",
 	hopkind.Response:    "Add the integration response and the method response for the backend's status.",
-	hopkind.Outage:      "End the outage with `postern fault clear`.",
-	hopkind.Fault:       "End the fault with `postern fault clear`.",
+	hopkind.Outage:      "Clear the outage with `postern fault clear`.",
+	hopkind.Fault:       "Clear the fault with `postern fault clear`.",
 	hopkind.Edge:        "Start an edge that serves the address. `postern status` lists the edges.",
 
 	reach.KindRoute:       "Add a route to the destination to the route table of the sender's subnet.",
