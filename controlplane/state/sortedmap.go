@@ -19,8 +19,8 @@ type sortedMap[V any] interface {
 	Scan(yield func(key string, value V) bool)
 	// Ascend is like Scan, but skips the keys that are less than from.
 	Ascend(from string, yield func(key string, value V) bool)
-	// clone returns a copy that shares its memory with the map until one of the two is modified.
-	clone() sortedMap[V]
+	// Clone returns a copy that shares its memory with the map until one of the two is modified.
+	Clone() sortedMap[V]
 }
 
 // btreeMap is the sortedMap for arbitrary keys.
@@ -39,7 +39,7 @@ func newSortedMap[V any]() sortedMap[V] { return btreeMap[V]{btree.NewMap[string
 // the same time as the Store.
 var btreeCopyMu sync.Mutex
 
-func (m btreeMap[V]) clone() sortedMap[V] {
+func (m btreeMap[V]) Clone() sortedMap[V] {
 	btreeCopyMu.Lock()
 	defer btreeCopyMu.Unlock()
 	return btreeMap[V]{m.Copy()}

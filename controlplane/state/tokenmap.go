@@ -62,8 +62,8 @@ func (h callHash) bucketNumber() int { return int(h[0])<<4 | int(h[1])>>4 }
 
 func newTokenMap() *tokenMap { return &tokenMap{others: newSortedMap[*record]()} }
 
-func (m *tokenMap) clone() sortedMap[*record] {
-	return &tokenMap{pages: m.pages, others: m.others.clone()}
+func (m *tokenMap) Clone() sortedMap[*record] {
+	return &tokenMap{pages: m.pages, others: m.others.Clone()}
 }
 
 func (m *tokenMap) bucket(number int) []response {

@@ -49,7 +49,7 @@ func TestTokenMapEqualsModel(t *testing.T) {
 			defer readers.Wait()
 			for range 50 {
 				old, oldModel := tokens, model
-				tokens, model = tokens.clone(), maps.Clone(model)
+				tokens, model = tokens.Clone(), maps.Clone(model)
 				for range 30 {
 					applyRandomOperation(t, random, tokens, model)
 				}

@@ -28,14 +28,14 @@ type entryApplier struct {
 
 func (w *entryApplier) mutableRecords(t statev1.Type) *table {
 	if w.tables[t].records == w.before[t].records {
-		w.tables[t].records = w.before[t].records.clone()
+		w.tables[t].records = w.before[t].records.Clone()
 	}
 	return &w.tables[t]
 }
 
 func (w *entryApplier) mutableIDIndex(t statev1.Type) *table {
 	if w.tables[t].byID == w.before[t].byID {
-		w.tables[t].byID = w.before[t].byID.clone()
+		w.tables[t].byID = w.before[t].byID.Clone()
 	}
 	return &w.tables[t]
 }
