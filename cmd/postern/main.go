@@ -93,7 +93,7 @@ func (commands) Help() string {
 If an environment variable can set a flag, the flag's help names the variable. Commands sign their requests to a cluster with
 the access key that the AWS CLI would use, from the environment or a profile.
 
-Exit codes: 0 for success, 1 for a failure, 2 for invalid arguments.`
+Exit codes: 0 for success, 1 for a failure, 2 for invalid arguments or an inconclusive result.`
 }
 
 func main() {

@@ -48,7 +48,7 @@ Examples:
 Exit codes:
   0  The check found no defect.
   1  The check found a defect. Every warning of postern warnings is a defect.
-  2  Something could not be judged, or nothing is deployed.
+  2  A doubt remains that --accept does not name, or nothing is deployed.
 
 With a command after --, the check starts a temporary strict cluster, and first runs the command in a copy of the
 project. The command gets made-up AWS keys and an empty Terraform state. Its calls to AWS's API hosts end at the cluster or
