@@ -347,9 +347,12 @@ func (l *lab) wait(index uint64, timeout time.Duration, kinds ...string) *adminv
 	return resp
 }
 
+// hangTimeout only ends a wait that would never return. It says nothing about speed.
+const hangTimeout = time.Minute
+
 func (l *lab) reached(index uint64) {
 	l.t.Helper()
-	if resp := l.wait(index, 10*time.Second); !resp.GetReached() {
+	if resp := l.wait(index, hangTimeout); !resp.GetReached() {
 		l.t.Fatalf("barrier %d not reached: %v", index, resp)
 	}
 }

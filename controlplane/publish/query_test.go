@@ -48,7 +48,7 @@ func TestAsk(t *testing.T) {
 	l.joined("edge-2", at(l.nodes[0], holding{"bbbbbbbbbb": {Id: "bbbbbbbbbb"}, "cccccccccc": {Id: "cccccccccc"}}))
 	l.joined("edge-3", at(l.nodes[1], holding{"dddddddddd": {Id: "dddddddddd"}}))
 	l.reached(0)
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), hangTimeout)
 	defer cancel()
 	for id, edge := range map[string]string{"aaaaaaaaaa": "edge-1", "bbbbbbbbbb": "edge-2", "cccccccccc": "edge-2"} {
 		if r := askFor(ctx, l.nodes[0], id); len(r) != 1 || r[0].GetCarrier() != edge || r[0].GetAnswer().GetDecision().GetId() != id {

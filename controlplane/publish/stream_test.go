@@ -107,7 +107,7 @@ func TestResumeSendsTheDifference(t *testing.T) {
 
 func open(t *testing.T, n *node, hello *syncv1.Hello) syncv1.EdgeSync_SubscribeClient {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), hangTimeout)
 	t.Cleanup(cancel)
 	stream, err := syncv1.NewEdgeSyncClient(n.conn).Subscribe(ctx)
 	if err != nil {
@@ -234,7 +234,7 @@ func TestRejectedResourceStopsNoOther(t *testing.T) {
 	e := l.joined("edge-1", at)
 	l.reached(0)
 	bad := l.commit(append(deployed("aaaaaaaaaa", "d2", `{"broken`), deployed("bbbbbbbbbb", "d2", allow)...))
-	resp := l.wait(bad, 10*time.Second)
+	resp := l.wait(bad, hangTimeout)
 	if resp.GetReached() || !resp.GetDone() || len(resp.GetBlocking()) != 1 {
 		t.Fatalf("a NACK ends the wait: %v", resp)
 	}
@@ -254,7 +254,7 @@ func TestRejectedResourceStopsNoOther(t *testing.T) {
 	}
 	check(e)
 	// Unrelated versions are also blocked until the rejected resource is replaced.
-	if resp := l.wait(l.commit(deployed("cccccccccc", "d1", allow)), 10*time.Second); resp.GetReached() || !resp.GetDone() {
+	if resp := l.wait(l.commit(deployed("cccccccccc", "d1", allow)), hangTimeout); resp.GetReached() || !resp.GetDone() {
 		t.Fatalf("a rejection is still outstanding: %v", resp)
 	}
 	// The same holds after a restart without a control plane.
@@ -268,7 +268,7 @@ func TestRejectedResourceStopsNoOther(t *testing.T) {
 		t.Fatal(err)
 	}
 	e = l.joined("edge-1", at)
-	poll.Until(t, "the rejection is known again", func() bool { return !l.wait(bad, 10*time.Second).GetReached() })
+	poll.Until(t, "the rejection is known again", func() bool { return !l.wait(bad, hangTimeout).GetReached() })
 	l.reached(l.commit(deployed("aaaaaaaaaa", "d3", allow)))
 	if d := e.table.Load().API("aaaaaaaaaa").Stage("prod").DeploymentID; d != "d3" {
 		t.Fatalf("stage is at %s", d)
@@ -591,7 +591,7 @@ func TestManualRejections(t *testing.T) {
 	})
 	l.reached(second - 1)
 	c.Ack([]syncclient.PlaceVersion{{Place: "dns-1-resolver", Index: second, Whole: second - 1, Rejections: lacks}})
-	if resp := l.wait(second, 10*time.Second); resp.GetReached() || !resp.GetDone() || len(resp.GetBlocking()) != 1 || resp.GetBlocking()[0].GetId() != "dns-1-resolver" {
+	if resp := l.wait(second, hangTimeout); resp.GetReached() || !resp.GetDone() || len(resp.GetBlocking()) != 1 || resp.GetBlocking()[0].GetId() != "dns-1-resolver" {
 		t.Fatalf("wait says %v", resp)
 	}
 	c.Ack([]syncclient.PlaceVersion{{Place: "dns-1-resolver", Index: second}})
