@@ -60,7 +60,7 @@ func measureWrites(ctx context.Context, l *lab, o options) (*table, error) {
 			}
 		}
 	}
-	t.ratio("writes/s of 64 clients", writesBy(64), perSecond, "postern", "etcd", atLeast(0.8))
+	t.ratio("writes/s of 64 clients", writesBy(64), perSecond, "postern", "etcd", atLeast(0.85))
 	t.ratio("writes/s of 256 clients", writesBy(256), perSecond, "postern", "etcd", atLeast(0.8))
 	t.figure("p50 of one client, ms", writesBy(1), p50, "postern", atMost(2.5))
 	for _, clients := range []int{1, 64, 256} {
