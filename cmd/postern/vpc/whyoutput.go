@@ -40,6 +40,7 @@ type explainedHop struct {
 	Passes    bool   `json:"passes"`
 	Ignored   bool   `json:"ignored"`
 	Detail    string `json:"detail"`
+	Command   string `json:"command,omitempty"`
 	Unchecked bool   `json:"unchecked,omitempty"`
 	Partial   bool   `json:"partial,omitempty"`
 }
@@ -82,6 +83,7 @@ func explanationOf(answer *adminv1.ExplainConnectionResponse) explanation {
 				Passes:    h.GetPasses(),
 				Ignored:   h.GetIgnored(),
 				Detail:    h.GetDetail(),
+				Command:   h.GetCommand(),
 				Unchecked: h.GetUnchecked(),
 				Partial:   h.GetPartial(),
 			})
@@ -105,7 +107,7 @@ func printExplanation(g *cli.Globals, answer *adminv1.ExplainConnectionResponse)
 		cli.Fprintln(g.Stdout, heading)
 		var rows [][]string
 		for _, h := range p.GetHops() {
-			rows = append(rows, []string{"  " + hopVerdict(h), h.GetKind(), h.GetSubject(), h.GetDetail()})
+			rows = append(rows, []string{"  " + hopVerdict(h), h.GetKind(), h.GetSubject(), describeHop(h)})
 		}
 		cli.Table(g.Stdout, rows)
 	}
@@ -120,6 +122,13 @@ func printExplanation(g *cli.Globals, answer *adminv1.ExplainConnectionResponse)
 	if summary := answer.GetSummary(); summary != "" {
 		cli.Fprintln(g.Stdout, summary)
 	}
+}
+
+func describeHop(h *adminv1.Hop) string {
+	if h.GetCommand() == "" {
+		return h.GetDetail()
+	}
+	return h.GetDetail() + "; see " + h.GetCommand()
 }
 
 // groupPaths groups the paths that differ only in their addresses, and in hops that simply pass.

@@ -166,7 +166,7 @@ var kinds = []Kind{
 		Name:     "untried-rule",
 		Severity: doubt,
 		Meaning:  "A listener rule may act on real requests, but the check could not make up a request for it.",
-		Fix:      "Follow a matching request with `postern vpc why`, and then accept this doubt.",
+		Fix:      "Try a request that matches the rule, and then accept this doubt.",
 		inStage:  []stageRule{stageBehindRule, untriedRules, perName(nameBehindRule)},
 	},
 	{

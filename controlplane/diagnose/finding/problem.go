@@ -79,8 +79,7 @@ func fixOfHop(h *adminv1.Hop) string {
 	case h.GetReason() == hopv1.Reason_REASON_NO_OBJECT:
 		return "Upload the object, or correct the key in the integration's URI."
 	case isFailedLookup(h):
-		return "Clear the faults of the name servers, or correct the records and Resolver rules of the name. " +
-			"`postern dns explain` shows which."
+		return "Clear the faults of the name servers, or correct the records and Resolver rules of the name."
 	}
 	return fixes[h.GetKind()]
 }
@@ -106,7 +105,7 @@ var fixes = map[string]string{
 	hopkind.Response:    "Add the integration response and the method response for the backend's status.",
 	hopkind.Outage:      "Clear the outage with `postern fault clear`.",
 	hopkind.Fault:       "Clear the fault with `postern fault clear`.",
-	hopkind.Edge:        "Start an edge that serves the address. `postern status` lists the edges.",
+	hopkind.Edge:        "Start an edge that serves the address.",
 
 	reach.KindRoute:       "Add a route to the destination to the route table of the sender's subnet.",
 	reach.KindBack:        "Add a route back to the sender to the route table of the destination's subnet.",

@@ -145,15 +145,6 @@ func (t *trace) followOutcomes(outcomes []*dnsv1.Outcome) error {
 	return nil
 }
 
-// unresolved says why the target's name has no address.
-func (t *trace) unresolved(r *dnsv1.Result) string {
-	symptom := "does not resolve (" + r.GetRcode() + "). "
-	if causes := t.causes().Name(t.target.host, t.client.vpc()); len(causes) > 0 {
-		return symptom + strings.Join(causes, " ")
-	}
-	return symptom + "postern dns explain " + t.target.host + " --at " + t.client.resolver() + " says why, and when that changes"
-}
-
 // addressesIn returns the addresses of the A records among records, which are in zone file format.
 func addressesIn(records []string) (addresses []netip.Addr) {
 	for _, record := range records {

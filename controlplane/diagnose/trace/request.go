@@ -63,7 +63,7 @@ func (t *trace) followRequest(p *adminv1.ConnectionPath, at arrival) error {
 		addUnchecked(p, hopkind.Edge, "", "no edge has answered, so the request was not followed beyond the network")
 		return nil
 	case len(runs) == 0:
-		addHops(p, reach.Hop{Kind: hopkind.Edge, Detail: "no edge serves this address: postern status lists the edges and their zones"})
+		addHops(p, reach.Hop{Kind: hopkind.Edge, Detail: "no edge serves this address", Command: "postern status"})
 		return nil
 	}
 	if stops, err := t.stopAtEdges(p, at.zone); stops || err != nil {

@@ -20,8 +20,14 @@ func (t *trace) unresolvedHop(o *dnsv1.Outcome) reach.Hop {
 			return lostLookup(t.target.host, link)
 		}
 	}
-	reason := reasonsOfRcodes[o.GetResult().GetRcode()]
-	return reach.Hop{Kind: hopkind.Name, Subject: t.target.host, Reason: reason, Detail: t.unresolved(o.GetResult())}
+	rcode := o.GetResult().GetRcode()
+	hop := reach.Hop{Kind: hopkind.Name, Subject: t.target.host, Reason: reasonsOfRcodes[rcode], Detail: "does not resolve (" + rcode + ")"}
+	if causes := t.causes().Name(t.target.host, t.client.vpc()); len(causes) > 0 {
+		hop.Detail += ". " + strings.Join(causes, " ")
+	} else {
+		hop.Command = "postern dns explain " + t.target.host + " --at " + t.client.resolver()
+	}
+	return hop
 }
 
 var reasonsOfRcodes = map[string]hopv1.Reason{

@@ -200,6 +200,7 @@ func addHops(path *adminv1.ConnectionPath, hops ...reach.Hop) {
 			Ignored: h.Ignored,
 			Partial: h.Partial,
 			Detail:  h.Detail,
+			Command: h.Command,
 			Reason:  h.Reason,
 			Faults:  h.Faults,
 			Port:    h.Port,

@@ -44,7 +44,9 @@ type Hop struct {
 	Loss    float64
 	// Detail describes the hop for people. Programs decide by the other fields.
 	Detail string
-	Reason hopv1.Reason
+	// Command is a command that says more about the hop, or is "".
+	Command string
+	Reason  hopv1.Reason
 	// Faults lists the injected faults to which the result is due.
 	Faults []string
 	// Port is the port of a listener.

@@ -6824,7 +6824,9 @@ type Hop struct {
 	// the address of a name or a target; or the name of a VPC link's load balancer.
 	LeadsTo string `protobuf:"bytes,105,opt,name=leads_to,json=leadsTo,proto3" json:"leads_to,omitempty"`
 	// The CIDR block of the route or the security group rule that matches the connection.
-	Cidr          string `protobuf:"bytes,106,opt,name=cidr,proto3" json:"cidr,omitempty"`
+	Cidr string `protobuf:"bytes,106,opt,name=cidr,proto3" json:"cidr,omitempty"`
+	// A command that says more about the hop, if there is one. It needs the same cluster.
+	Command       string `protobuf:"bytes,107,opt,name=command,proto3" json:"command,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6939,6 +6941,13 @@ func (x *Hop) GetLeadsTo() string {
 func (x *Hop) GetCidr() string {
 	if x != nil {
 		return x.Cidr
+	}
+	return ""
+}
+
+func (x *Hop) GetCommand() string {
+	if x != nil {
+		return x.Command
 	}
 	return ""
 }
@@ -9309,7 +9318,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\arefusal\x18d \x01(\v2\x19.postern.edge.v1.DecisionR\arefusal\x12\x16\n" +
 	"\x06status\x18e \x01(\rR\x06status\x12\x18\n" +
 	"\achoices\x18f \x03(\tR\achoices\x12)\n" +
-	"\x10connection_fails\x18g \x01(\bR\x0fconnectionFails\"\xc0\x02\n" +
+	"\x10connection_fails\x18g \x01(\bR\x0fconnectionFails\"\xda\x02\n" +
 	"\x03Hop\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x16\n" +
@@ -9322,7 +9331,8 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x06faults\x18g \x03(\tR\x06faults\x12\x12\n" +
 	"\x04port\x18h \x01(\x05R\x04port\x12\x19\n" +
 	"\bleads_to\x18i \x01(\tR\aleadsTo\x12\x12\n" +
-	"\x04cidr\x18j \x01(\tR\x04cidr\"\x13\n" +
+	"\x04cidr\x18j \x01(\tR\x04cidr\x12\x18\n" +
+	"\acommand\x18k \x01(\tR\acommand\"\x13\n" +
 	"\x11ListLabelsRequest\"E\n" +
 	"\x12ListLabelsResponse\x12/\n" +
 	"\x06labels\x18\x01 \x03(\v2\x17.postern.admin.v1.LabelR\x06labels\"t\n" +
