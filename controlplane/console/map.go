@@ -21,9 +21,10 @@ type mapPage struct {
 	APIs, Stages, Methods, Names []option
 	// Signer is the role or user that signs the request, as the user typed it.
 	Signer string
-	// Subnet and Groups place the client within a VPC. Links from the access table set them.
-	Subnet string
-	Groups []string
+	// Subnet, Groups and HasNewGroup place the client within a VPC. Links from the access table set them.
+	Subnet      string
+	Groups      []string
+	HasNewGroup bool
 	// Unknown explains the query parameters that name no object.
 	Unknown []string
 	// MissingAPI is set if the query names an API that is not on the map.
@@ -45,7 +46,7 @@ type callerGroup struct {
 }
 
 // networkMap draws the network. The query parameters from and api choose a request to trace, which stage, method,
-// name, as, subnet and group can refine. The parameter focus restricts the map to an object's
+// name, as, subnet, group and new-group can refine. The parameter focus restricts the map to an object's
 // neighborhood.
 func (v *visit) networkMap() error {
 	in, err := v.readInventory()
@@ -59,9 +60,10 @@ func (v *visit) networkMap() error {
 	remote, unread := v.remoteVPCs()
 	g.addRemoteVPCs(remote, v.r.FormValue("from"), v.r.FormValue("focus"))
 	page := &mapPage{
-		Signer: strings.TrimSpace(v.r.FormValue("as")),
-		Subnet: v.r.FormValue("subnet"),
-		Groups: v.r.URL.Query()["group"],
+		Signer:      strings.TrimSpace(v.r.FormValue("as")),
+		Subnet:      v.r.FormValue("subnet"),
+		Groups:      v.r.URL.Query()["group"],
+		HasNewGroup: v.r.FormValue("new-group") != "",
 	}
 	if unread > 0 {
 		page.Unknown = append(page.Unknown, fmt.Sprintf("The list of callers omits the VPCs of %d more accounts or regions.", unread))
@@ -175,7 +177,7 @@ func (v *visit) traceOnMap(p *mapPage, api *apigatewayv1.RestApi, endpoints []*e
 	if p.Caller == nil {
 		return nil
 	}
-	client := access.Sender{Name: p.Caller.ID, Subnet: p.Subnet, Groups: p.Groups, Signer: p.Signer}
+	client := access.Sender{Name: p.Caller.ID, Subnet: p.Subnet, Groups: p.Groups, HasNewGroup: p.HasNewGroup, Signer: p.Signer}
 	trace, err := v.traceRequest(r, client, v.r.FormValue("name"))
 	if err == nil {
 		p.Trace = newMapTrace(trace)

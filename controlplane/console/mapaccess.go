@@ -245,6 +245,9 @@ func (r *accessRow) fill(api *adminv1.CheckedApi, callers []accessColumn) {
 		if network.GetSubnet() != "" {
 			query.Set("subnet", network.GetSubnet())
 		}
+		if network.GetNewSecurityGroup() {
+			query.Set("new-group", "1")
+		}
 		r.Cells[i].URL += "&" + query.Encode()
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/posternhq/postern/deploy/local"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	elbv2v1 "github.com/posternhq/postern/proto/postern/elbv2/v1"
 )
 
@@ -131,6 +132,17 @@ func (a *accessLab) expectCell(situation, api, want string) {
 	}
 }
 
+// linkOfCell returns the page of the map to which the cell of the lab's VPC leads.
+func (a *accessLab) linkOfCell(api string) string {
+	a.Helper()
+	source, _ := a.page("map/access?check=1&q="+api, http.StatusOK)
+	link := regexp.MustCompile(`/console/(map\?[^"]*from=` + a.vpc + `[^"]*)`).FindStringSubmatch(source)
+	if link == nil {
+		a.Fatalf("the table has no link for %s:\n%s", a.vpc, source)
+	}
+	return html.UnescapeString(link[1])
+}
+
 var (
 	allowAll = statement("Allow", "*", "")
 	denyAll  = statement("Deny", "*", "")
@@ -194,9 +206,7 @@ func TestAccessCoversNetwork(t *testing.T) {
 
 	a.modifyEndpoint(ec2.ModifyVpcEndpointInput{PrivateDnsEnabled: new(false)})
 	a.expectCell("only the endpoint's own name resolves", api, "Allowed")
-	source, _ := a.page("map/access?check=1&q="+api, http.StatusOK)
-	link := regexp.MustCompile(`/console/(map\?[^"]*from=` + a.vpc + `[^"]*)`).FindStringSubmatch(source)[1]
-	a.shows(html.UnescapeString(link), "The request is allowed", "-H 'x-apigw-api-id: "+api+"'")
+	a.shows(a.linkOfCell(api), "The request is allowed", "-H 'x-apigw-api-id: "+api+"'")
 
 	onlyFor := func(principal string) *string {
 		return new(policyOf(`{"Effect":"Allow","Principal":` + principal + `,"Action":"*","Resource":"*"}`))
@@ -214,6 +224,23 @@ func TestAccessCoversNetwork(t *testing.T) {
 	clients := a.newGroup("clients")
 	a.useGroup(a.newGroup("members", ec2types.IpPermission{UserIdGroupPairs: []ec2types.UserIdGroupPair{{GroupId: &clients}}}))
 	a.expectCell("the endpoint admits one security group", api, "Partly allowed")
+}
+
+// CDK closes the default security group. The map must then follow the same client as the table.
+func TestAccessWithClosedDefaultGroup(t *testing.T) {
+	a := startAccessLab(t)
+	conn := must(grpc.NewClient(a.Addresses().API, grpc.WithTransportCredentials(insecure.NewCredentials())))(t)
+	defer conn.Close()
+	strict := &adminv1.UpdateSettingsRequest{Settings: &adminv1.Settings{Strict: new(true)}}
+	must(adminv1.NewAdminClient(conn).UpdateSettings(t.Context(), strict))(t)
+	api := a.deployAPI(policyOf(allowAll), pets)
+	inVPC := &ec2.DescribeSecurityGroupsInput{Filters: []ec2types.Filter{{Name: new("vpc-id"), Values: []string{a.vpc}}}}
+	for _, g := range must(a.ec2.DescribeSecurityGroups(t.Context(), inVPC))(t).SecurityGroups {
+		rules := &ec2.RevokeSecurityGroupEgressInput{GroupId: g.GroupId, IpPermissions: g.IpPermissionsEgress}
+		must(a.ec2.RevokeSecurityGroupEgress(t.Context(), rules))(t)
+	}
+	a.expectCell("no group allows egress", api, "Partly allowed")
+	a.shows(a.linkOfCell(api), "The request is allowed", "with a security group of its own", "--new-group")
 }
 
 // The internet is not blocked from a private API if a load balancer forwards to an endpoint.

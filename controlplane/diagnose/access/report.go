@@ -68,6 +68,7 @@ func (s *Survey) summarizeNetworks(results []*StageResult) (networks []*adminv1.
 			n.Client = a.Client.Name
 			n.Subnet = a.Client.Subnet
 			n.SecurityGroups = a.Client.Groups
+			n.NewSecurityGroup = a.Client.HasNewGroup
 			if a.Request.Method != (Method{}) {
 				n.Method = a.Request.Method.String()
 			}

@@ -650,14 +650,15 @@ type NetworkAccess struct {
 	// The reason, an example, or what was left out.
 	Hint string `protobuf:"bytes,3,opt,name=hint,proto3" json:"hint,omitempty"`
 	// The request that explains the verdict. Its stage is empty if there is none.
-	Stage          string   `protobuf:"bytes,4,opt,name=stage,proto3" json:"stage,omitempty"`
-	Method         string   `protobuf:"bytes,5,opt,name=method,proto3" json:"method,omitempty"`
-	Host           string   `protobuf:"bytes,6,opt,name=host,proto3" json:"host,omitempty"`
-	Client         string   `protobuf:"bytes,7,opt,name=client,proto3" json:"client,omitempty"`
-	Subnet         string   `protobuf:"bytes,8,opt,name=subnet,proto3" json:"subnet,omitempty"`
-	SecurityGroups []string `protobuf:"bytes,9,rep,name=security_groups,json=securityGroups,proto3" json:"security_groups,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	Stage            string   `protobuf:"bytes,4,opt,name=stage,proto3" json:"stage,omitempty"`
+	Method           string   `protobuf:"bytes,5,opt,name=method,proto3" json:"method,omitempty"`
+	Host             string   `protobuf:"bytes,6,opt,name=host,proto3" json:"host,omitempty"`
+	Client           string   `protobuf:"bytes,7,opt,name=client,proto3" json:"client,omitempty"`
+	Subnet           string   `protobuf:"bytes,8,opt,name=subnet,proto3" json:"subnet,omitempty"`
+	SecurityGroups   []string `protobuf:"bytes,9,rep,name=security_groups,json=securityGroups,proto3" json:"security_groups,omitempty"`
+	NewSecurityGroup bool     `protobuf:"varint,10,opt,name=new_security_group,json=newSecurityGroup,proto3" json:"new_security_group,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *NetworkAccess) Reset() {
@@ -751,6 +752,13 @@ func (x *NetworkAccess) GetSecurityGroups() []string {
 		return x.SecurityGroups
 	}
 	return nil
+}
+
+func (x *NetworkAccess) GetNewSecurityGroup() bool {
+	if x != nil {
+		return x.NewSecurityGroup
+	}
+	return false
 }
 
 type Finding struct {
@@ -911,7 +919,7 @@ const file_postern_admin_v1_check_proto_rawDesc = "" +
 	"\averdict\x18\x02 \x01(\tR\averdict\x12\x10\n" +
 	"\x03hop\x18\x03 \x01(\tR\x03hop\x12\x16\n" +
 	"\x06detail\x18\x04 \x01(\tR\x06detail\x12\x18\n" +
-	"\acommand\x18\x05 \x01(\tR\acommand\"\xf2\x01\n" +
+	"\acommand\x18\x05 \x01(\tR\acommand\"\xa0\x02\n" +
 	"\rNetworkAccess\x12\x18\n" +
 	"\anetwork\x18\x01 \x01(\tR\anetwork\x12\x18\n" +
 	"\averdict\x18\x02 \x01(\tR\averdict\x12\x12\n" +
@@ -921,7 +929,9 @@ const file_postern_admin_v1_check_proto_rawDesc = "" +
 	"\x04host\x18\x06 \x01(\tR\x04host\x12\x16\n" +
 	"\x06client\x18\a \x01(\tR\x06client\x12\x16\n" +
 	"\x06subnet\x18\b \x01(\tR\x06subnet\x12'\n" +
-	"\x0fsecurity_groups\x18\t \x03(\tR\x0esecurityGroups\"\xe2\x01\n" +
+	"\x0fsecurity_groups\x18\t \x03(\tR\x0esecurityGroups\x12,\n" +
+	"\x12new_security_group\x18\n" +
+	" \x01(\bR\x10newSecurityGroup\"\xe2\x01\n" +
 	"\aFinding\x126\n" +
 	"\bseverity\x18\x01 \x01(\x0e2\x1a.postern.admin.v1.SeverityR\bseverity\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x18\n" +
