@@ -54,7 +54,6 @@ func readAnswer(payload []byte) (a answer, err error) {
 	a.status = 200
 	var single, multiple lambda.Member
 	for _, m := range members {
-		kind := m.Kind()
 		switch m.Name {
 		case "statusCode":
 			err = a.setStatus(&m)
@@ -63,11 +62,7 @@ func readAnswer(payload []byte) (a answer, err error) {
 		case "multiValueHeaders":
 			multiple = m
 		case "body":
-			if kind == "string" {
-				err = json.Unmarshal(m.Value, &a.body)
-			} else if kind != "null" {
-				err = fmt.Errorf("body must be a string, not of the type %s; JSON.stringify and json.dumps make one", kind)
-			}
+			err = a.setBody(&m)
 		case "isBase64Encoded", "base64Encoded":
 			err = a.setBase64(&m)
 		default:
@@ -82,6 +77,20 @@ func readAnswer(payload []byte) (a answer, err error) {
 		return a, err
 	}
 	return a, a.headers.read(&single, false)
+}
+
+// setBody accepts a number too, as AWS's SAM CLI does (test_integer_body in test_start_api.py).
+func (a *answer) setBody(m *lambda.Member) error {
+	switch m.Kind() {
+	case "string":
+		return json.Unmarshal(m.Value, &a.body)
+	case "number":
+		a.body = string(m.Value)
+	case "null":
+	default:
+		return fmt.Errorf("body must be a string, not of the type %s; JSON.stringify and json.dumps make one", m.Kind())
+	}
+	return nil
 }
 
 // setBase64 accepts the forms that AWS's SAM CLI has found to work on API Gateway (local_apigw_service.py).

@@ -32,6 +32,13 @@ func TestHeadersOfAnswers(t *testing.T) {
 	}
 }
 
+func TestNumberAsBody(t *testing.T) {
+	reply, err := (&Integration{}).proxyReply(&Input{}, []byte(`{"statusCode":200,"body":42}`), map[string][]string{})
+	if err != nil || string(reply.Body) != "42" {
+		t.Errorf("got %q, %v, want the body 42", reply.Body, err)
+	}
+}
+
 func TestBinaryAnswers(t *testing.T) {
 	i, in := &Integration{binary: binaryTypes{"Image/*", "text/x"}}, &Input{Header: map[string][]string{"Accept": {"image/png, */*"}}}
 	reply, err := i.proxyReply(in, []byte(`{"body":"aGk=","isBase64Encoded":true}`), map[string][]string{})
