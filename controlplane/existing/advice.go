@@ -104,7 +104,7 @@ func (one miss) placesIn(v *state.View, ec2Places map[string]Place, loaded []*ad
 func exportCommands(absent []miss, dir string) (lines []string) {
 	for _, one := range absent {
 		if one.kind.isNetwork {
-			lines = appendNew(lines, ExportNetwork(dir, one.place.Region, vpcsToExport(absent, one.place.Region)...)...)
+			lines = appendNew(lines, exportNetwork(dir, one.place.Region, vpcsToExport(absent, one.place.Region)...)...)
 			continue
 		}
 		layerName, _ := splitLayerARN(one.id)

@@ -51,10 +51,13 @@ func (d *endpoint) create(l *loader, it *item) error {
 	if err != nil {
 		return err
 	}
+	if d.ServiceName == "" {
+		return apierr.BadRequest("ServiceName is missing. An endpoint for APIs has com.amazonaws.%s.execute-api", it.place.Region)
+	}
 	req := &ec2v1.CreateVpcEndpointRequest{
 		VpcId:           &d.VpcId,
 		VpcEndpointType: new(d.endpointType()),
-		ServiceName:     nonEmpty(d.ServiceName),
+		ServiceName:     &d.ServiceName,
 		PolicyDocument:  nonEmpty(d.PolicyDocument),
 	}
 	given := ids{"vpce": {it.id}, service.EndpointSuffix: {d.dnsSuffix()}}
@@ -115,7 +118,8 @@ func (d *endpoint) addInterfaces(l *loader, it *item, req *ec2v1.CreateVpcEndpoi
 			undescribed = undescribed[1:]
 		}
 		given["eni"] = append(given["eni"], id)
-		req.SubnetConfigurations = append(req.SubnetConfigurations, &ec2v1.SubnetConfiguration{SubnetId: &subnetID, Ipv4: nonEmpty(address)})
+		configuration := &ec2v1.SubnetConfiguration{SubnetId: &subnetID, Ipv4: nonEmpty(address)}
+		req.SubnetConfigurations = append(req.SubnetConfigurations, configuration)
 	}
 	return nil
 }
@@ -149,7 +153,8 @@ func (l *loader) notesAboutDetails() (notes []string) {
 		}
 	}
 	if unused > 0 {
-		notes = append(notes, fmt.Sprintf("Postern loads only the NetworkInterfaces of endpoints and NAT gateways, which leaves out %d.", unused))
+		const form = "Postern loads only the NetworkInterfaces of endpoints and NAT gateways, which leaves out %d."
+		notes = append(notes, fmt.Sprintf(form, unused))
 	}
 	for _, it := range l.items[prefixLists] {
 		if l.serviceLists[it.id] == "" {

@@ -52,10 +52,10 @@ func (k *kind) commands(dir, region, id string) (lines []string) {
 	return lines
 }
 
-// ExportNetwork returns the read-only commands that write the network around EC2 resources to files in dir. If ids
+// exportNetwork returns the read-only commands that write the network around EC2 resources to files in dir. If ids
 // contains the IDs of VPCs, the commands export those VPCs. Otherwise they export the region, because the ID of an
 // endpoint or a subnet does not show its VPC. An empty region stands for the AWS CLI's default.
-func ExportNetwork(dir, region string, ids ...string) (lines []string) {
+func exportNetwork(dir, region string, ids ...string) (lines []string) {
 	vpcIDs := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return ec2kind.VPC.Check(id) != nil })
 	if len(vpcIDs) == 0 {
 		vpcIDs = []string{""}

@@ -115,7 +115,8 @@ func (d *networkACL) link(l *loader, it *item) error {
 		}
 		req := &ec2v1.ReplaceNetworkAclAssociationRequest{NetworkAclId: &it.id}
 		req.AssociationId = new(l.aclAssociation(it.place, d.VpcId, a.GetSubnetId()))
-		if _, err := l.ec2.ReplaceNetworkAclAssociation(l.as(it.place, ids{"aclassoc": {a.GetNetworkAclAssociationId()}}), req); err != nil {
+		given := ids{"aclassoc": {a.GetNetworkAclAssociationId()}}
+		if _, err := l.ec2.ReplaceNetworkAclAssociation(l.as(it.place, given), req); err != nil {
 			return err
 		}
 	}

@@ -168,7 +168,8 @@ func (d *peering) connect(l *loader, id, status string, requester, accepter Plac
 		return apierr.BadRequest("the ranges of its VPCs overlap")
 	}
 	if status == "active" {
-		_, err = l.ec2.AcceptVpcPeeringConnection(l.as(accepter, nil), &ec2v1.AcceptVpcPeeringConnectionRequest{VpcPeeringConnectionId: &id})
+		acceptance := &ec2v1.AcceptVpcPeeringConnectionRequest{VpcPeeringConnectionId: &id}
+		_, err = l.ec2.AcceptVpcPeeringConnection(l.as(accepter, nil), acceptance)
 	}
 	return err
 }

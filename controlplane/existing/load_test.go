@@ -262,7 +262,8 @@ func TestBadFiles(t *testing.T) {
 		"{\"Vpcs\": [{\"VpcId\": \"vpc-0000000b\",\n\"Tags\": \"a\"}]}": "bad.json:2:9: Tags must be a list",
 
 		"{\"Subnets\": [\n" + `{"SubnetId": "subnet-0000000b", "CidrBlock": "10.99.0.0/24", ` + inVPC + "}]}": "" +
-			"bad.json:2: subnet subnet-0000000b: The CIDR '10.99.0.0/24' is invalid",
+			"bad.json:2: subnet subnet-0000000b: The CIDR '10.99.0.0/24' is invalid. A subnet must have",
+		`{"VpcEndpoints": [{"VpcEndpointId": "vpce-0000000a", ` + inVPC + "}]}": "ServiceName is missing",
 		`{"SecurityGroups": [{"GroupId": "sg-0000000a", "IpPermissions": [{"IpProtocol": "tcp"}], ` + inVPC + "}]}": "" +
 			"bad.json:1: security group sg-0000000a: Invalid value 'Must specify both from and to ports",
 		`{"VpcEndpoints": [{"VpcEndpointId": "vpce-0000000a", "ServiceName": "com.amazonaws.us-west-2.execute-api", ` +

@@ -82,7 +82,7 @@ func TestMissesInAnotherPlace(t *testing.T) {
 
 func TestExportsWriteDistinctFiles(t *testing.T) {
 	files := map[string]bool{}
-	for _, line := range append(ExportNetwork("d", "eu-west-1", "vpc-0000000a", "vpc-0000000b"), ExportNetwork("d", "", "vpce-0000000a")...) {
+	for _, line := range append(exportNetwork("d", "eu-west-1", "vpc-0000000a", "vpc-0000000b"), exportNetwork("d", "", "vpce-0000000a")...) {
 		command, file, _ := strings.Cut(line, " > ")
 		if files[file] || !strings.HasPrefix(command, "aws ec2 describe-") || strings.Contains(line, "{") {
 			t.Errorf("bad or repeated: %s", line)

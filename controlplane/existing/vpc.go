@@ -8,6 +8,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/model/ec2kind"
+	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/ec2"
 	"github.com/posternhq/postern/controlplane/state"
@@ -210,7 +211,8 @@ type subnet struct {
 }
 
 func (d *subnet) create(l *loader, it *item) error {
-	if _, err := l.enterVPC(it, d.VpcId); err != nil {
+	owner, err := l.enterVPC(it, d.VpcId)
+	if err != nil {
 		return err
 	}
 	if d.CidrBlock == "" && !d.Ipv6Native {
@@ -235,6 +237,10 @@ func (d *subnet) create(l *loader, it *item) error {
 		given["subnet-cidr-assoc"] = []string{ranges6[0].GetAssociationId()}
 	}
 	if _, err := l.ec2.CreateSubnet(l.as(it.place, given), req); err != nil {
+		if e := apierr.FromGRPC(err); e.Code == "InvalidSubnet.Range" {
+			return apierr.BadRequest("%s A subnet must have a size from /16 to /28, and lie within a range of its VPC: %v",
+				e.Message, reach.Ranges(owner.GetVpc()))
+		}
 		return err
 	}
 	return l.finish(it, d.VpcId+"/"+it.id, d.Tags, func(r *statev1.Record) {

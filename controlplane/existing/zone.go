@@ -34,7 +34,11 @@ func (d *hostedZone) create(l *loader, it *item) error {
 		return apierr.BadRequest("the ID must be a Z, followed by up to 31 capital letters and digits")
 	}
 	config := &route53v1.HostedZoneConfig{Comment: nonEmpty(d.Config.GetComment()), PrivateZone: new(d.isPrivate())}
-	req := &route53v1.CreateHostedZoneRequest{Name: &d.Name, CallerReference: new(cmp.Or(d.CallerReference, it.id)), HostedZoneConfig: config}
+	req := &route53v1.CreateHostedZoneRequest{
+		Name:             &d.Name,
+		CallerReference:  new(cmp.Or(d.CallerReference, it.id)),
+		HostedZoneConfig: config,
+	}
 	_, err := route53v1.NewRoute53Client(l.conn).CreateHostedZone(l.as(it.place, ids{service.HostedZoneID: {it.id}}), req)
 	if err != nil && apierr.FromGRPC(err).Code == "DelegationSetNotAvailable" {
 		return skip("Postern serves only one public zone for each name")

@@ -55,6 +55,9 @@ func (s Scope) Client(name, subnet string, groups []string) (Client, error) {
 	switch {
 	case err != nil:
 		return Client{}, err
+	case instance == nil && ec2kind.Subnet.Check(name) == nil:
+		return Client{}, apierr.New(apierr.KindNotFound, "InvalidVpcID.NotFound",
+			"A subnet is not a client: name its VPC, and add --subnet %s", name)
 	case instance == nil:
 		return Client{}, missing
 	case subnet != "" || len(groups) > 0:

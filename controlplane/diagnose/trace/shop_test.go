@@ -237,6 +237,7 @@ func (s shop) testErrors(t *testing.T) {
 		{Client: "Vpc", Target: stage, Signer: "nobody"}:          "no role or user",
 		{Client: "Vpc", Target: stage, Routes: []string{"Vpc"}}:   "Only the client onprem",
 		{Client: "Vpc", Target: stage, SourceAddress: "10.1.1.9"}: "--addresses as-is",
+		{Client: "subnet-0000000a", Target: stage}:                "add --subnet subnet-0000000a",
 		{Client: "worker", Target: stage, Subnet: "SubnetB"}:      "is not in subnet-",
 	} {
 		if _, err := s.admin.ExplainConnection(t.Context(), req); err == nil || !strings.Contains(err.Error(), want) {
