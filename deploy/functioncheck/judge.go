@@ -70,9 +70,10 @@ const marshalError = "Runtime.MarshalError"
 //   - A function's own exception proves nothing.
 func (e evidence) judge() result {
 	if e.facts.Blocked != "" && !e.lacksEvent {
+		destination := printable(e.facts.Blocked)
 		return found(problem{
 			isBlocked: true,
-			cause:     fmt.Sprintf("%s, its connection to %s was blocked: %s.", e.occasion(), printable(e.facts.Blocked), e.facts.BlockedBy),
+			cause:     fmt.Sprintf("%s, its connection to %s was blocked: %s.", e.occasion(), destination, e.facts.BlockedBy),
 			fix: "Give the function's subnets a route to that destination, and allow the connection in its security groups. " +
 				"Accept this doubt if real requests need no such connection.",
 		})

@@ -87,9 +87,10 @@ func (d *Deployment) ofTerraform(calls []awshttp.Call) (all []projectcheck.Omiss
 		if len(apply.Missing) == 0 {
 			all = append(all, projectcheck.Omission{
 				Subject: "apply:" + apply.Dir,
-				Cause:   fmt.Sprintf("%s apply failed in the directory %q, and a plan does not show what is missing.", apply.Tool, apply.Dir),
-				Fix:     "Correct the errors in its output. A data source that fails keeps it from creating anything.",
-				Effect:  projectcheck.Interrupts,
+				Cause: fmt.Sprintf("%s apply failed in the directory %q, and a plan does not show what is missing.",
+					apply.Tool, apply.Dir),
+				Fix:    "Correct the errors in its output. A data source that fails keeps it from creating anything.",
+				Effect: projectcheck.Interrupts,
 			})
 		}
 		effects := make([]projectcheck.Effect, len(apply.Missing))

@@ -137,10 +137,10 @@ func (all stacks) ofFailures() (omissions []projectcheck.Omission) {
 	for _, root := range all.roots() {
 		omissions = append(omissions, all.explainFailure(root, root)...)
 		omissions = append(omissions, root.failedChangeSets()...)
-		if isBusy(root.GetStack()) {
+		if s := root.GetStack(); isBusy(s) {
 			omissions = append(omissions, projectcheck.Omission{
-				Subject: root.GetStack().GetStackName() + ":unfinished",
-				Cause:   fmt.Sprintf("The stack %s is still in the status %s.", root.GetStack().GetStackName(), root.GetStack().GetStackStatus()),
+				Subject: s.GetStackName() + ":unfinished",
+				Cause:   fmt.Sprintf("The stack %s is still in the status %s.", s.GetStackName(), s.GetStackStatus()),
 				Fix:     "Let the command wait for the stack, or raise --timeout.",
 				Effect:  projectcheck.Interrupts,
 			})
