@@ -55,7 +55,6 @@ func TestFlood(t *testing.T) {
 	for s.Ready() != nil {
 		runtime.Gosched()
 	}
-	baseline := runtime.NumGoroutine()
 	control := func(when string) {
 		t.Helper()
 		for _, place := range []string{"ns1", "ns4", "public", "corp", "vpc-7"} {
@@ -82,7 +81,8 @@ func TestFlood(t *testing.T) {
 		t.Fatalf("the snapshot has the rejections %v, want none", r)
 	}
 	<-n.all
-	poll.Until(t, "the goroutines of the flood have ended", func() bool { return runtime.NumGoroutine() <= baseline })
+	permanent := append(ignoreServerGoroutines(), before)
+	poll.Until(t, "the goroutines of the flood have ended", func() bool { return goleak.Find(permanent...) == nil })
 	control("after")
 	stop()
 	if err := <-done; err != nil {
@@ -90,6 +90,15 @@ func TestFlood(t *testing.T) {
 	}
 	goleak.VerifyNone(t, before)
 	n.report(t)
+}
+
+// ignoreServerGoroutines ignores the goroutines that last as long as a server. A count of them would be unreliable,
+// because Run starts some after the server has become ready.
+func ignoreServerGoroutines() (options []goleak.Option) {
+	for _, name := range []string{"(*Server).Run", "(*Server).runChecks", "(*socket).readPackets", "(*socket).acceptStreams"} {
+		options = append(options, goleak.IgnoreAnyFunction("github.com/posternhq/postern/dnsprop."+name))
+	}
+	return options
 }
 
 // flood is a network whose sockets generate packets.
