@@ -22,6 +22,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/envelope"
 	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
+	"github.com/posternhq/postern/test/poll"
 )
 
 // s3Client signs requests to Amazon S3 as the SDKs do.
@@ -91,9 +92,10 @@ func TestObjects(t *testing.T) {
 	content := make([]byte, 3<<20)
 	_, _ = rand.Read(content)
 	want(200)(s3.do(first, "PUT", "/code/a%20b/%C3%BC+%2B.zip", content))
-	if err := os.RemoveAll(filepath.Join(second.cfg.Dir, "objects")); err != nil {
-		t.Fatal(err)
-	}
+	// The upload needs only a majority, so the second node may still be writing its copy.
+	poll.Until(t, "the second node has lost its content", func() bool {
+		return os.RemoveAll(filepath.Join(second.cfg.Dir, "objects")) == nil
+	})
 	if got := want(200)(s3.do(second, "GET", "/code/a%20b/%C3%BC+%2B.zip", nil)); got != string(content) {
 		t.Errorf("%d bytes came back, not those that were sent", len(got))
 	}

@@ -22,7 +22,9 @@ func TestLostCacheIsWrittenAnew(t *testing.T) {
 		if err := os.MkdirAll(obstacle, 0o700); err != nil {
 			t.Fatal(err)
 		}
-		testLostCache(t, dir, nil, func() error { return os.RemoveAll(filepath.Dir(obstacle)) })
+		// The client keeps trying, so the obstacle must vanish in one step.
+		away := filepath.Join(t.TempDir(), "obstacle")
+		testLostCache(t, dir, nil, func() error { return os.Rename(filepath.Dir(obstacle), away) })
 	})
 	t.Run("full disk", func(t *testing.T) {
 		full, err := fault.Parse("disk edge1 full")
