@@ -3,6 +3,7 @@ package controlplane
 import (
 	"crypto/sha256"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 
+	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/emulator/objects"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	"github.com/posternhq/postern/test/poll"
@@ -157,6 +159,15 @@ func TestDamagedContent(t *testing.T) {
 		return l.missing() == 3
 	})
 	l.expect(l.head, "GET", "/assets/a", "", 503)
+	// The checker of durability tells lost content from an unavailable node by this header.
+	response, err := http.DefaultClient.Do(l.signedRequest(l.head, "GET", "/assets/a", nil))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	if got := apierr.Cause(response.Header.Get(apierr.CauseHeader)); got != apierr.CauseContentLost {
+		t.Errorf("the response has the cause %q, want %q", got, apierr.CauseContentLost)
+	}
 	l.expect(l.head, "PUT", "/assets/again", "content", 200)
 	poll.Until(t, "the same upload repairs it", func() bool { return l.missing() == 0 })
 }

@@ -38,6 +38,11 @@ func signer() *v4.Signer {
 // do sends a request and returns the status and the body of the response.
 func (c s3Client) do(node *Server, method, path string, body []byte, headers ...string) (int, string) {
 	c.t.Helper()
+	return send(c.t, c.signedRequest(node, method, path, body, headers...))
+}
+
+func (c s3Client) signedRequest(node *Server, method, path string, body []byte, headers ...string) *http.Request {
+	c.t.Helper()
 	r, err := http.NewRequestWithContext(c.t.Context(), method, node.URL()+path, bytes.NewReader(body))
 	if err != nil {
 		c.t.Fatal(err)
@@ -50,7 +55,7 @@ func (c s3Client) do(node *Server, method, path string, body []byte, headers ...
 	if err := signer().SignHTTP(c.t.Context(), c.credentials, r, r.Header.Get("X-Amz-Content-Sha256"), "s3", "us-west-2", time.Now()); err != nil {
 		c.t.Fatal(err)
 	}
-	return send(c.t, r)
+	return r
 }
 
 func send(t *testing.T, r *http.Request) (int, string) {

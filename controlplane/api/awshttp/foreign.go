@@ -175,7 +175,7 @@ func identifyForeignCall(r *http.Request, c *callInfo, query url.Values) *foreig
 // writeForeignError responds with an error in the protocol of an AWS service that Postern does not implement. f
 // identifies that service, and is nil if it is unknown.
 func (g *Gateway) writeForeignError(w http.ResponseWriter, r *http.Request, c *callInfo, f *foreignCall, e *apierr.Error) {
-	c.failure = e
+	recordFailure(w, c, e)
 	if f == nil {
 		f = &foreignCall{service: &awsmodel.Service{}}
 	}

@@ -41,19 +41,24 @@ func copyMetadataToHeaders(header http.Header, md metadata.MD) {
 	}
 }
 
+// recordFailure does what every protocol needs before it writes an error.
+func recordFailure(w http.ResponseWriter, c *callInfo, e *apierr.Error) {
+	c.failure = e
+	if e.Cause != "" {
+		w.Header().Set(apierr.CauseHeader, string(e.Cause))
+	}
+}
+
 // writeError answers with an error in the format of a protocol. The message of an
 // internal error is not sent: it goes to the log, with the request's id.
 func (g *Gateway) writeError(w http.ResponseWriter, r *http.Request, c *callInfo, protocol *awsv1.Protocol, e *apierr.Error) {
-	c.failure = e
+	recordFailure(w, c, e)
 	status, code := e.Answer(protocol.GetKind())
 	message := e.Message
 	if e.Kind == apierr.KindInternal {
 		g.logger.ErrorContext(r.Context(), "request failed inside", "request_id", c.requestID, "code", code, "error", e.Message,
 			"method", r.Method, "path", r.URL.Path)
 		message = "An internal error has occurred; see the node's log for request id " + c.requestID
-	}
-	if e.Cause != "" {
-		w.Header().Set(apierr.CauseHeader, string(e.Cause))
 	}
 	if e.Kind == apierr.KindTooMany || e.Kind == apierr.KindUnavailable {
 		w.Header().Set("Retry-After", strconv.Itoa(max(1, int(e.RetryAfter/time.Second))))
