@@ -82,7 +82,8 @@ func TestMissesInAnotherPlace(t *testing.T) {
 
 func TestExportsWriteDistinctFiles(t *testing.T) {
 	files := map[string]bool{}
-	for _, line := range append(exportNetwork("d", "eu-west-1", "vpc-0000000a", "vpc-0000000b"), exportNetwork("d", "", "vpce-0000000a")...) {
+	ofVPCs := exportNetwork("d", "eu-west-1", "vpc-0000000a", "vpc-0000000b")
+	for _, line := range append(ofVPCs, exportNetwork("d", "", "vpce-0000000a")...) {
 		command, file, _ := strings.Cut(line, " > ")
 		if files[file] || !strings.HasPrefix(command, "aws ec2 describe-") || strings.Contains(line, "{") {
 			t.Errorf("bad or repeated: %s", line)

@@ -45,7 +45,8 @@ func TestExplainWayToAPI(t *testing.T) {
 			"Call the API by a custom domain name with an alias record, or disable the private DNS of " + endpoint}},
 		{"captured private one", "https://" + private + domain + ":443/prod/pets?a=b", private + domain, []*dnsv1.Result{a("10.1.0.4")}, []string{"false edge  no edge serves this address"}},
 		{"public name", "https://" + strings.ToUpper(public) + domain, public + domain, []*dnsv1.Result{a("127.0.0.1")}, []string{"false edge  no edge serves this address"}},
-		{"private DNS under way", private, private + domain, []*dnsv1.Result{missing}, []string{"false name " + private + domain + " does not resolve (NXDOMAIN) postern dns explain "}},
+		{"private DNS under way", private, private + domain, []*dnsv1.Result{missing},
+			[]string{"false name " + private + domain + " does not resolve (NXDOMAIN) postern dns explain "}},
 		{"name servers that disagree", private + "-" + endpoint + domain, private + "-" + endpoint + domain, []*dnsv1.Result{a("10.1.0.4"), missing},
 			[]string{"true ingress rules", "false name " + private + "-" + endpoint + domain + " does not resolve (NXDOMAIN). The endpoint " + endpoint + " is not associated"}},
 	} {
