@@ -34,8 +34,10 @@ const (
 	hashes = "82c66ef6ab37544356002bc2d7659ae5dadae900"
 	// The release named anonymous is the last one whose clusters have no identity.
 	anonymous = "94930147a83e41416d56b84daacb87a36685cdc6"
-	// In the release named latest, a node's Raft ID is always its name.
-	latest = "432ae5b6a3dad4dc0fdfaca77b2539dabad1f4c5"
+	// In the release named plainIDs, a node's Raft ID is always its name.
+	plainIDs = "432ae5b6a3dad4dc0fdfaca77b2539dabad1f4c5"
+	// In the release named latest, a joining node gets its vote before it has caught up.
+	latest = "398195d8a2f36d731f197454f6305ae65e094654"
 )
 
 var earlierReleases = flag.Bool("earlier-releases", false, "upgrade from the releases before the latest, instead of the latest")
@@ -65,6 +67,7 @@ func TestUpgrade(t *testing.T) {
 	t.Run("objects", func(t *testing.T) { upgrade(t, objects, true) })
 	t.Run("hashes", func(t *testing.T) { upgrade(t, hashes, true) })
 	t.Run("anonymous", func(t *testing.T) { upgrade(t, anonymous, true) })
+	t.Run("plainIDs", func(t *testing.T) { upgrade(t, plainIDs, true) })
 	t.Run("latest", func(t *testing.T) { upgrade(t, latest, true) })
 }
 
@@ -87,10 +90,11 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 	if commit == anonymous {
 		t.Run("signed", func(t *testing.T) { checkSignedCalls(t, old, current) })
 	}
-	if commit == latest {
-		t.Run("replaced", func(t *testing.T) { checkReplacementDuringUpgrade(t, old, current) })
+	hasClusterID := commit == plainIDs || commit == latest
+	if hasClusterID {
+		t.Run("replaced", func(t *testing.T) { checkReplacementDuringUpgrade(t, commit, old, current) })
 	}
-	isRecent := commit == anonymous || commit == latest
+	isRecent := commit == anonymous || hasClusterID
 
 	c := cluster(t, clusters.Config{Binary: old, Dir: dir, Nodes: 3, Edges: 2, OwnPorts: !smoothly})
 	if err := c.Start(ctx); err != nil {
@@ -160,7 +164,7 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 				t.Fatal(err)
 			}
 			check(fmt.Sprintf("change-%d-of-%s", i+1, p.ID))
-			if i == 0 && p == c.Nodes[1] && commit != latest {
+			if i == 0 && p == c.Nodes[1] && !hasClusterID {
 				if id := clusterID(t, current, p); id != "" {
 					t.Errorf("the cluster has the ID %s while %s runs the older release", id, c.Nodes[2].ID)
 				}
