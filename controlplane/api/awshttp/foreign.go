@@ -192,7 +192,7 @@ func (g *Gateway) writeForeignError(w http.ResponseWriter, r *http.Request, c *c
 		var b bytes.Buffer
 		b.WriteString(xmlHeader + "<Error>")
 		writeXMLTextElement(&b, "Code", code)
-		writeXMLTextElement(&b, "Message", e.Message)
+		writeXMLTextElement(&b, "Message", errorMessage(r, e))
 		writeXMLTextElement(&b, "RequestId", c.requestID)
 		b.WriteString("</Error>")
 		writeResponse(w, status, "application/xml", b.Bytes())

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/metadata"
@@ -54,7 +55,7 @@ func recordFailure(w http.ResponseWriter, c *callInfo, e *apierr.Error) {
 func (g *Gateway) writeError(w http.ResponseWriter, r *http.Request, c *callInfo, protocol *awsv1.Protocol, e *apierr.Error) {
 	recordFailure(w, c, e)
 	status, code := e.Answer(protocol.GetKind())
-	message := e.Message
+	message := errorMessage(r, e)
 	if e.Kind == apierr.KindInternal {
 		g.logger.ErrorContext(r.Context(), "request failed inside", "request_id", c.requestID, "code", code, "error", e.Message,
 			"method", r.Method, "path", r.URL.Path)
@@ -126,3 +127,22 @@ func xmlnsAttribute(protocol *awsv1.Protocol) string {
 // setExactCaseHeader sets a header in AWS's capitalization, which net/http would change.
 // Header names are case-insensitive, but people grep for them.
 func setExactCaseHeader(header http.Header, name, value string) { header[name] = []string{value} }
+
+// errorMessage returns the message for the response to a request. An SDK shows only the error of its last attempt, which must
+// therefore not suggest that the whole call had no effect.
+func errorMessage(r *http.Request, e *apierr.Error) string {
+	if e.Kind != apierr.KindUnavailable || r.Method == http.MethodGet || !isSDKRetry(r) {
+		return e.Message
+	}
+	return e.Message + " (this was a retry, and the outcome of the earlier attempts is unknown: a write may still take effect)"
+}
+
+// isSDKRetry reports whether an SDK has sent the same request before.
+func isSDKRetry(r *http.Request) bool {
+	for field := range strings.SplitSeq(r.Header.Get("Amz-Sdk-Request"), ";") {
+		if attempt, found := strings.CutPrefix(strings.TrimSpace(field), "attempt="); found {
+			return attempt != "1"
+		}
+	}
+	return false
+}

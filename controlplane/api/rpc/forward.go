@@ -76,29 +76,43 @@ func (s *Server) forward(ctx context.Context, m *method, req any, info *grpc.Una
 		incoming = s.identified(incoming)
 		ctx = envelope.With(ctx, incoming)
 	}
+	// mayHaveWritten is true once an attempt has had an unknown outcome. Only the service can then tell the result.
+	mayHaveWritten := false
 	deadline := s.cfg.Sched.Now().Add(leaderPatience)
 	pause := 5 * time.Millisecond
 	for {
+		changed := s.cfg.Leadership.LeadershipChanged()
 		resp, repeatable, err := s.attempt(ctx, m, incoming, req, info, handler)
-		if err == nil || !isNotLeader(err) && !(repeatable && isUnknownOutcome(err)) {
+		if err == nil {
+			return resp, nil
+		}
+		mayHaveWritten = mayHaveWritten || isUnknownOutcome(err)
+		if isNotLeader(err) || repeatable && isUnknownOutcome(err) {
+			err = s.reasonToGiveUp(deadline)
+		}
+		switch {
+		case err != nil && mayHaveWritten && leavesOutcomeOpen(err):
+			return nil, unknownOutcomeAfter(err)
+		case err != nil:
 			return resp, err
-		}
-		if s.cfg.Blocked != nil {
-			if why := s.cfg.Blocked(); why != nil {
-				return nil, why
-			}
-		}
-		if s.cfg.Sched.Now().After(deadline) || s.cfg.CutOff != nil && s.cfg.CutOff() {
-			if !isNotLeader(err) {
-				return nil, err
-			}
-			return nil, errNoLeader
-		}
-		if s.cfg.Sched.Wait(ctx, pause) == sched.Ended {
+		case s.cfg.Sched.Wait(ctx, pause, changed) == sched.Ended:
 			return nil, status.FromContextError(ctx.Err()).Err()
 		}
 		pause = min(2*pause, 100*time.Millisecond)
 	}
+}
+
+// reasonToGiveUp returns why a write should not wait for a leader any longer, or nil.
+func (s *Server) reasonToGiveUp(deadline time.Time) error {
+	if s.cfg.Blocked != nil {
+		if why := s.cfg.Blocked(); why != nil {
+			return why
+		}
+	}
+	if s.cfg.Sched.Now().After(deadline) || s.cfg.CutOff != nil && s.cfg.CutOff() {
+		return errNoLeader
+	}
+	return nil
 }
 
 // peer returns the connection to a node. It returns nil if the node is unreachable, in which case nothing

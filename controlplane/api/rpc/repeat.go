@@ -61,6 +61,27 @@ func hasReason(err error, reason string) bool {
 // write may be retried if it has an invocation ID.
 func isUnknownOutcome(err error) bool { return hasReason(err, reasonUnknownOutcome) }
 
+// leavesOutcomeOpen reports whether a repeated write may have failed before the leader looked for its first attempt.
+func leavesOutcomeOpen(err error) bool {
+	switch status.Code(err) {
+	case codes.Unavailable, codes.ResourceExhausted, codes.Unauthenticated, codes.PermissionDenied:
+		return true
+	}
+	return false
+}
+
+// unknownOutcomeAfter returns the error of a write that may have been committed, and whose last attempt failed with err.
+func unknownOutcomeAfter(err error) error {
+	switch {
+	case isUnknownOutcome(err):
+		return err
+	case NothingStarted(err):
+		return ErrUnknownOutcome
+	}
+	return unavailable(reasonUnknownOutcome,
+		"the outcome of the write is unknown, because it was interrupted and could not be repeated: "+status.Convert(err).Message())
+}
+
 // headerOnce is the response header by which a leader announces that it deduplicates writes by invocation
 // ID. Leaders of older versions omit it, and would apply a repeated write twice.
 const headerOnce = "x-postern-once"

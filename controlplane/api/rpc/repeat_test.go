@@ -71,3 +71,36 @@ func TestForwardedWriteIsRepeated(t *testing.T) {
 		})
 	}
 }
+
+// failing fails each call with the next of its errors.
+type failing struct {
+	ec2v1.UnimplementedEC2Server
+	errs []error
+}
+
+func (f *failing) CreateVpc(context.Context, *ec2v1.CreateVpcRequest) (*ec2v1.CreateVpcResponse, error) {
+	err := f.errs[0]
+	f.errs = f.errs[1:]
+	return nil, err
+}
+
+func TestUnknownOutcomeOutlastsLaterErrors(t *testing.T) {
+	for name, test := range map[string]struct {
+		errs      []error
+		isUnknown bool
+	}{
+		"never started":         {[]error{ErrNotLeader, ErrNotLeader}, false},
+		"then no leader":        {[]error{ErrUnknownOutcome, ErrNotLeader}, true},
+		"then a full disk":      {[]error{ErrUnknownOutcome, status.Error(codes.Unavailable, "full")}, true},
+		"then an overload":      {[]error{ErrUnknownOutcome, status.Error(codes.ResourceExhausted, "overloaded")}, true},
+		"then the real outcome": {[]error{ErrUnknownOutcome, status.Error(codes.InvalidArgument, "invalid")}, false},
+	} {
+		service := &failing{errs: test.errs}
+		s := New(Config{Leadership: fixedLeader(true), CutOff: func() bool { return len(service.errs) == 0 }})
+		ec2v1.RegisterEC2Server(s, service)
+		_, err := ec2v1.NewEC2Client(s.Conn()).CreateVpc(t.Context(), &ec2v1.CreateVpcRequest{})
+		if err == nil || isUnknownOutcome(err) != test.isUnknown || len(service.errs) > 0 {
+			t.Errorf("%s: got %v, with the attempts %v left", name, err, service.errs)
+		}
+	}
+}
