@@ -1,14 +1,12 @@
 package controlplane
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc"
@@ -47,83 +45,6 @@ const (
 	// progressTimeout, so that a busy node is not mistaken for a dead one.
 	removalProgressTimeout = 2 * time.Second
 )
-
-// Peers lists the members, each with the index that it reports to have applied.
-func (m membership) Peers(ctx context.Context) ([]*adminv1.Node, error) {
-	return m.peersWithProgress(ctx, progressTimeout)
-}
-
-func (m membership) peersWithProgress(ctx context.Context, timeout time.Duration) ([]*adminv1.Node, error) {
-	peers, err := m.Node.Peers(ctx)
-	if err != nil {
-		return nil, clusterErrorToStatus(err)
-	}
-	nodes := make([]*adminv1.Node, len(peers))
-	var asked sync.WaitGroup
-	for i, p := range peers {
-		node := &adminv1.Node{Id: p.ID, Address: p.Address, Role: "follower", Applied: p.Applied, Reachable: p.Reachable}
-		if p.ID == m.ID() {
-			node.Problem, node.ProblemCause = describeProblem(writeProblem(m.Node))
-			node.Divergence = m.DescribeDivergence()
-			asked.Go(func() { node.MissingContent = uint32(m.objects.Missing(ctx)) })
-		}
-		nodes[i] = node
-		switch {
-		case p.Leader:
-			node.Role = "leader"
-		case !p.Voter:
-			node.Role = "nonvoter"
-		}
-		// Also ask a node that raft cannot reach: a hung disk stops raft, but the node still responds.
-		if p.ID != m.ID() {
-			asked.Go(func() { m.fetchProgress(ctx, node, p.RaftID, timeout) })
-		}
-	}
-	asked.Wait()
-	slices.SortFunc(nodes, func(a, b *adminv1.Node) int { return cmp.Compare(a.GetId(), b.GetId()) })
-	return nodes, nil
-}
-
-func (m membership) fetchProgress(ctx context.Context, node *adminv1.Node, raftID string, timeout time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	conn, err := m.peerConn(node.GetAddress())
-	if err != nil {
-		return
-	}
-	answer, err := clusterv1.NewPeerClient(conn).Progress(ctx, &clusterv1.ProgressRequest{})
-	node.Reachable = err == nil
-	node.Applied = answer.GetApplied()
-	node.Problem = answer.GetProblem()
-	node.ProblemCause = answer.GetProblemCause()
-	if refusal := m.RefusalOf(node.GetId()); err != nil && refusal != nil {
-		node.Problem, node.ProblemCause = describeProblem(refusal)
-	}
-	if found := answer.GetRaftId(); found != "" && found != raftID && node.GetProblem() == "" {
-		node.Problem = fmt.Sprintf("a node with another data directory is at its address, and is refused. "+
-			"If the data of %s is lost, run `postern admin peers remove %s`", node.GetId(), node.GetId())
-	}
-	node.MissingContent = answer.GetMissingContent()
-	node.Divergence = answer.GetDivergence()
-}
-
-// writeProblem returns the reason why a node cannot accept writes, or nil if it can.
-func writeProblem(n *cluster.Node) error {
-	return cmp.Or(n.DiscoveryError(), n.DiskError(), n.CommitError())
-}
-
-// describeProblem returns a node's problem, which may be nil, as a message and as an apierr.Cause.
-func describeProblem(problem error) (message, cause string) {
-	switch {
-	case problem == nil:
-		return "", ""
-	case errors.Is(problem, cluster.ErrCannotCommit):
-		cause = string(apierr.CauseCannotCommit)
-	case errors.Is(problem, cluster.ErrOtherCluster):
-		cause = string(apierr.CauseOtherCluster)
-	}
-	return problem.Error(), cause
-}
 
 // lockChanges waits until no other membership change is running. Changes run one at a time, so that each is
 // validated against the result of the previous change.
@@ -303,22 +224,6 @@ func (p peerServer) Join(ctx context.Context, req *clusterv1.JoinRequest) (*clus
 		return nil, status.Error(codes.Unavailable, apierr.FromGRPC(err).Message)
 	}
 	return p.PeerServer.Join(ctx, req)
-}
-
-func (p peerServer) Progress(ctx context.Context, _ *clusterv1.ProgressRequest) (*clusterv1.ProgressResponse, error) {
-	missing := p.Missing(ctx)
-	problem, cause := describeProblem(writeProblem(p.node))
-	return &clusterv1.ProgressResponse{
-		Applied:            p.node.StaleView().Index(),
-		Problem:            problem,
-		ProblemCause:       cause,
-		SealingKeys:        p.sealingKeys,
-		Certificates:       p.certificates(),
-		MissingContent:     uint32(missing),
-		Divergence:         p.node.DescribeDivergence(),
-		OpensSealedRecords: true,
-		RaftId:             p.node.RaftID(),
-	}, nil
 }
 
 func (p peerServer) RecordUsage(ctx context.Context, req *clusterv1.RecordUsageRequest) (*clusterv1.RecordUsageResponse, error) {

@@ -54,10 +54,11 @@ func (n *Node) maybeCampaignEarly(ctx context.Context, r *raft.Raft, t *transpor
 				before = []any{"before", NameOf(leader)}
 			}
 			n.cfg.Logger.Info("there is no leader; starting an election before the timeout", before...)
-			self := raft.ServerID(n.RaftID())
+			// The node's own address may be slow to reach, or closed, so the request bypasses the network.
 			request := &raft.TimeoutNowRequest{RPCHeader: n.rpcHeader()}
-			if err := t.TimeoutNow(self, raft.ServerAddress(n.cfg.Address), request, &raft.TimeoutNowResponse{}); err != nil {
-				n.cfg.Logger.Debug("can't start an election before its timeout", "error", err)
+			select {
+			case t.requests <- raft.RPC{Command: request, RespChan: make(chan raft.RPCResponse, 1)}:
+			case <-ctx.Done():
 			}
 			return
 		}
@@ -90,13 +91,33 @@ func (n *Node) isLeaderDown(ctx context.Context, leader string) bool {
 		// make this node query itself endlessly.
 		return true
 	}
-	if isConnectionRefused(n.gate.probe(string(address), n.cfg.HeartbeatTimeout/2)) {
+	if n.hasExited(leader, string(address)) {
 		return true
 	}
 	// The leader's process accepts connections, but it may have cut off its raft traffic because its disk
 	// hangs. Ask the process whether it still leads.
 	answer, err := n.askIfLeaderDown(ctx, string(address), leader)
 	return err == nil && answer.GetGone()
+}
+
+// exitedLeader records when the address of a leader refused a connection.
+type exitedLeader struct {
+	id string
+	at time.Time
+}
+
+// hasExited reports whether a leader's address refuses connections. All followers test that at about the same time, and then
+// ask each other, so reusing a recent refusal saves a round trip.
+func (n *Node) hasExited(leader, address string) bool {
+	last := n.exitedLeader.Load()
+	if last != nil && last.id == leader && time.Since(last.at) < n.cfg.HeartbeatTimeout && last.at.After(n.raft.Load().LastContact()) {
+		return true
+	}
+	if !isConnectionRefused(n.gate.probe(address, n.cfg.HeartbeatTimeout/2)) {
+		return false
+	}
+	n.exitedLeader.Store(&exitedLeader{id: leader, at: time.Now()})
+	return true
 }
 
 // isConnectionRefused reports whether a dial failed because nothing listens at the address.

@@ -38,6 +38,7 @@ type Node struct {
 	heartbeats *peerSender
 	futures    futureWaiter
 	addresses  addressBook
+	links      *linkTable
 	// lastAtStart is the index of the last log entry when this node started.
 	lastAtStart atomic.Uint64
 	// committed has capacity 1. It signals that an entry was committed and no further entry is waiting, so
@@ -52,6 +53,10 @@ type Node struct {
 	// barrierTerm is the last term in which this node, as leader, completed a raft barrier, and so had
 	// applied all entries of earlier terms.
 	barrierTerm atomic.Uint64
+	// barrierDone holds a channel that is closed and replaced when barrierTerm changes.
+	barrierDone atomic.Pointer[chan struct{}]
+	// exitedLeader is the last leader whose address refused a connection.
+	exitedLeader atomic.Pointer[exitedLeader]
 	// caughtUp is true once a linearizable read has succeeded, which shows that this node is up to date. It
 	// is reset whenever the node knows no leader.
 	caughtUp atomic.Bool
@@ -114,6 +119,7 @@ func New(cfg Config) (*Node, error) {
 		entrySem:   make(chan struct{}, 1),
 		reads:      newReadBatcher(),
 		heartbeats: newPeerSender(),
+		links:      newLinkTable(cfg.HeartbeatTimeout),
 		committed:  make(chan struct{}, 1),
 		disputed:   make(chan struct{}, 1),
 		failed:     make(chan error, 1),
@@ -122,6 +128,7 @@ func New(cfg Config) (*Node, error) {
 	n.admission = newAdmission(id, clusterID, n.hasLog, n.members, cfg.Logger)
 	n.gate = newGatedStreamLayer(cfg.Stream, n.admission, cfg.Address)
 	n.fsm = &guardedFSM{FSM: fsm.New(n.store, n.onConfigurationCommitted), fail: n.failed, store: n.store}
+	n.barrierDone.Store(new(make(chan struct{})))
 	n.leadership.Store(&leadership{changed: make(chan struct{})})
 	if n.metrics, err = newMetrics(cfg.Registerer, n); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
@@ -201,10 +208,10 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	t := newTransport(raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream:                n.gate,
 		ServerAddressProvider: addressProvider{n},
-		MaxPool:               3,
+		MaxPool:               poolSize,
 		// Reconnect to a peer that accepts connections but does not answer for this
 		// long (paused, or behind a network that drops packets).
-		Timeout: max(time.Second, 4*n.cfg.HeartbeatTimeout),
+		Timeout: max(minTransportTimeout, 4*n.cfg.HeartbeatTimeout),
 		// Disable pipelining because of a deadlock in raft v1.7.3 (hashicorp/raft issue 612). If a follower
 		// rejects a request while the pipeline is full, the sender can block forever, and so does Shutdown.
 		// Heartbeats continue, so the follower starts no election. Without pipelining, batches are larger,
@@ -279,6 +286,8 @@ func (n *Node) runUntilShutdown(
 	others.Go(func() { n.runCatchUpLoop(inner) })
 	others.Go(func() { n.runIdentityExchangeLoop(inner, r) })
 	others.Go(func() { n.runFailoverLoop(inner, r, t) })
+	others.Go(func() { n.runPingLoop(inner, t) })
+	others.Go(func() { n.runYieldLoop(inner, r) })
 
 	var failed error
 	select {

@@ -96,12 +96,31 @@ func (n *Node) WriteView(ctx context.Context) (v *state.View, within func(contex
 		if only, ok := ctx.Value(termKey{}).(uint64); ok && only != term {
 			return nil, nil, ErrNotLeader
 		}
-		if n.barrierTerm.Load() == term {
+		if n.awaitBarrier(ctx, term) {
 			return n.store.View(), func(ctx context.Context) context.Context { return context.WithValue(ctx, termKey{}, term) }, nil
 		}
 	}
 	v, err = n.ReadView(ctx)
 	return v, nil, err
+}
+
+// awaitBarrier reports whether the barrier of a term has completed. A new leader waits for its barrier, which takes up to two
+// round trips less than a linearizable read.
+func (n *Node) awaitBarrier(ctx context.Context, term uint64) bool {
+	done := *n.barrierDone.Load()
+	if n.barrierTerm.Load() == term {
+		return true
+	}
+	read, err := n.reads.joinNextBatch()
+	if err != nil {
+		return false
+	}
+	select {
+	case <-done:
+	case <-read.done:
+	case <-ctx.Done():
+	}
+	return n.barrierTerm.Load() == term
 }
 
 // LatestIndex returns an index at or above that of every write acknowledged, by any
@@ -199,6 +218,7 @@ func (n *Node) runReadIndexLoop(ctx context.Context, r *raft.Raft, t *transport)
 // requestLeaderReadIndex returns the leader's read index. A follower uses it and then waits
 // until its own View has reached the index.
 func (n *Node) requestLeaderReadIndex(ctx context.Context) (uint64, error) {
+	changed := n.LeadershipChanged()
 	id, address := n.Leader()
 	if address == "" || id == n.cfg.ID || n.cfg.PeerConn == nil {
 		return 0, ErrNoLeader
@@ -207,6 +227,16 @@ func (n *Node) requestLeaderReadIndex(ctx context.Context) (uint64, error) {
 	if err != nil {
 		return 0, fmt.Errorf("reach the leader: %w", err)
 	}
+	// A call to a silent leader must not delay the reads under its successor, or this node's own barrier.
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		select {
+		case <-changed:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
 	resp, err := clusterv1.NewPeerClient(conn).ReadIndex(ctx, &clusterv1.ReadIndexRequest{})
 	if err != nil {
 		return 0, fmt.Errorf("ask leader %s for its index: %w", id, err)
@@ -230,6 +260,7 @@ func (n *Node) leaderReadIndex(ctx context.Context, r *raft.Raft, t *transport) 
 			return 0, ErrNotLeader
 		}
 		n.barrierTerm.Store(term)
+		close(*n.barrierDone.Swap(new(make(chan struct{}))))
 	}
 	if err := n.ensureClusterID(ctx.Done(), r); err != nil {
 		return 0, err

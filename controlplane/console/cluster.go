@@ -231,7 +231,7 @@ func (o overview) withRole(role fault.Role) []condition.Member {
 // Sentence summarizes the health of the cluster.
 func (o overview) Sentence() string {
 	if o.Cluster.Leader == "" {
-		return "The cluster has no leader: " + o.Cluster.Quorum.String() +
+		return "The cluster has no leader: " + o.Cluster.WhyNoLeader() +
 			". Until a leader is elected, nothing can be changed and edges serve their last configuration."
 	}
 	text := o.Cluster.Leader + " is the only node. "
@@ -239,6 +239,9 @@ func (o overview) Sentence() string {
 		text = fmt.Sprintf("%s is the leader of %d nodes. ", o.Cluster.Leader, n)
 	}
 	text += o.Delivery() + "."
+	if broken := o.Cluster.BrokenLinks; len(broken) > 0 {
+		text += " " + broken.String() + "."
+	}
 	if troubled := o.Troubled(); len(troubled) > 0 {
 		text += " Needs attention: " + progress.Names(troubled, 4) + "."
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/url"
-	"slices"
 	"time"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
@@ -54,6 +53,8 @@ type nodeJSON struct {
 	// Divergence describes how the node's state differs from the leader's.
 	Divergence string         `json:"divergence,omitempty"`
 	LastKnown  *lastKnownJSON `json:"last_known,omitempty"`
+	// CannotReach lists the running nodes that this node cannot call.
+	CannotReach []string `json:"cannot_reach,omitempty"`
 }
 
 // lastKnownJSON is the last known version of a node or a place whose version is unknown.
@@ -148,6 +149,7 @@ func nodesJSON(nodes []*adminv1.Node) []nodeJSON {
 			Problem:        n.GetProblem(),
 			MissingContent: n.GetMissingContent(),
 			Divergence:     n.GetDivergence(),
+			CannotReach:    n.GetCannotReach(),
 			LastKnown:      lastKnownOf(n.GetLastKnown()),
 		})
 	}
@@ -206,7 +208,7 @@ func (c *Status) Run(ctx context.Context, g *cli.Globals) error {
 	}
 	c.print(g, s, c.translated(ctx, client, s), soon, obstacles)
 	if s.GetLeader() == "" {
-		return fmt.Errorf("no leader: %s", condition.Of(s).Quorum)
+		return fmt.Errorf("no leader: %s", condition.Of(s).WhyNoLeader())
 	}
 	return nil
 }
@@ -353,14 +355,11 @@ func (c *Status) print(g *cli.Globals, s *adminv1.StatusResponse, translated boo
 }
 
 func printNodes(w io.Writer, nodes []*adminv1.Node) {
-	leader := ""
-	if i := slices.IndexFunc(nodes, func(n *adminv1.Node) bool { return n.GetRole() == "leader" && n.GetReachable() }); i >= 0 {
-		leader = nodes[i].GetId()
-	}
+	leader, broken := condition.LeaderAmong(nodes), condition.BrokenLinksOf(nodes)
 	rows := [][]string{{"NODE", "ADDRESS", "ROLE", "APPLIED", "REACHABLE", "PROBLEM"}}
 	hasProblems := false
 	for _, n := range nodes {
-		known := condition.OfNode(n, leader)
+		known := condition.OfNode(n, leader, broken)
 		hasProblems = hasProblems || known.Reason != ""
 		rows = append(rows, []string{
 			n.GetId(),
@@ -377,6 +376,9 @@ func printNodes(w io.Writer, nodes []*adminv1.Node) {
 		}
 	}
 	cli.Table(w, rows)
+	for _, link := range broken {
+		cli.Fprintf(w, "\n%s\n→ %s\n", link, link.Fix())
+	}
 }
 
 func yesNo(b bool) string {

@@ -53,15 +53,19 @@ func (c *Command) cluster(ctx context.Context) (all []finding) {
 		return append(all, problem("cluster", status.Convert(err).Message(), statusFix(err)))
 	}
 	before := len(all)
+	known := condition.Of(s)
 	if s.GetLeader() == "" {
-		all = append(all, problem("cluster", "it has no leader: "+condition.Of(s).Quorum.String(),
+		all = append(all, problem("cluster", "it has no leader: "+known.WhyNoLeader(),
 			"start its nodes: a majority must run and reach each other"))
 	} else if !condition.KnowsPlaces(s) {
 		all = append(all, problem("cluster", "its leader "+s.GetLeader()+" has not sent the status",
-			"try again; if this lasts, check the load of the leader and the network between the nodes"))
+			"try again, or ask another node; if this lasts, check the load of the leader and the network between the nodes"))
+	}
+	for _, link := range known.BrokenLinks {
+		all = append(all, problem("link", link.String(), link.Fix()))
 	}
 	for _, n := range s.GetNodes() {
-		all = append(all, nodeProblems(n, s.GetLeader() != "")...)
+		all = append(all, nodeProblems(n, known)...)
 	}
 	all = append(all, places(ctx, client, s)...)
 	for _, b := range s.GetUnservedBalancers() {
@@ -90,15 +94,15 @@ func (c *Command) cluster(ctx context.Context) (all []finding) {
 }
 
 // nodeProblems returns a finding for each problem in the status of a node.
-func nodeProblems(n *adminv1.Node, hasLeader bool) (all []finding) {
+func nodeProblems(n *adminv1.Node, known condition.Cluster) (all []finding) {
 	name := "node " + n.GetId()
 	switch {
 	case n.GetProblem() != "":
 		all = append(all, problem(name, n.GetProblem(), nodeFix(apierr.Cause(n.GetProblemCause()))))
-	case !n.GetReachable():
+	case !n.GetReachable() && len(known.BrokenLinks.At(n.GetId())) == 0:
 		fix := "start or resume it, or repair its connection to the other nodes"
 		// Removing a node is a write, which needs a leader.
-		if hasLeader {
+		if known.Leader != "" {
 			fix += "; if it is gone permanently: postern admin peers remove " + n.GetId()
 		}
 		all = append(all, problem(name, "it can't be reached at "+n.GetAddress(), fix))

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/internal/display/condition"
 	"github.com/posternhq/postern/internal/freeport"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
@@ -112,7 +113,7 @@ func TestNoRemovalIsAdvisedWithoutLeader(t *testing.T) {
 	s := &adminv1.StatusResponse{Index: 42, Places: []*adminv1.Place{
 		{Id: "edge1", Kind: "edge", State: "unreachable", LastKnown: &adminv1.LastKnown{Version: 41, AgeMs: 3000}},
 	}}
-	found := append(places(t.Context(), nil, s), nodeProblems(&adminv1.Node{Id: "n1"}, false)...)
+	found := append(places(t.Context(), nil, s), nodeProblems(&adminv1.Node{Id: "n1"}, condition.Cluster{})...)
 	if len(found) != 2 || !found[0].OK || !strings.Contains(found[0].Found, "was 41, 3s ago") ||
 		strings.Contains(found[0].Fix+found[1].Fix, "remove") {
 		t.Errorf("findings = %+v, want a note with the last known version, and no advice to remove anything", found)

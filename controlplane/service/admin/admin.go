@@ -224,10 +224,8 @@ func (a *server) describeLeadership(s *adminv1.StatusResponse) {
 	if a.cfg.Term != nil {
 		s.Term = a.cfg.Term()
 	}
-	// A follower names a dead leader until its heartbeat timeout has passed.
-	isLostLeader := func(n *adminv1.Node) bool { return n.GetId() == s.GetLeader() && !n.GetReachable() }
-	if s.GetPlacesUnknown() && slices.ContainsFunc(s.GetNodes(), isLostLeader) {
-		s.Leader = ""
+	if s.GetPlacesUnknown() && len(s.GetNodes()) > 0 {
+		s.Leader = condition.LeaderAmong(s.GetNodes())
 	}
 }
 

@@ -88,6 +88,8 @@ type Cluster struct {
 	Quorum  Quorum `json:"quorum"`
 	// Members contains one entry for each process, the nodes first.
 	Members []Member `json:"members"`
+	// BrokenLinks lists the links that the nodes have found to be broken.
+	BrokenLinks BrokenLinks `json:"broken_links,omitempty"`
 }
 
 // Quorum counts the voters, and those that the reporting node can reach.
@@ -110,9 +112,9 @@ func (q Quorum) String() string {
 
 // Of interprets a node's status, which may be nil.
 func Of(s *adminv1.StatusResponse) Cluster {
-	c := Cluster{Leader: s.GetLeader(), Term: s.GetTerm(), Version: s.GetIndex()}
+	c := Cluster{Leader: s.GetLeader(), Term: s.GetTerm(), Version: s.GetIndex(), BrokenLinks: BrokenLinksOf(s.GetNodes())}
 	for _, n := range s.GetNodes() {
-		m := OfNode(n, c.Leader)
+		m := OfNode(n, c.Leader, c.BrokenLinks)
 		c.Members = append(c.Members, m)
 		if m.IsNonvoter {
 			continue
@@ -126,9 +128,28 @@ func Of(s *adminv1.StatusResponse) Cluster {
 	return c
 }
 
+// WhyNoLeader explains the prospects of an election.
+func (c Cluster) WhyNoLeader() string {
+	if len(c.BrokenLinks) > 0 {
+		return c.BrokenLinks.String() + "; " + c.Quorum.String()
+	}
+	return c.Quorum.String()
+}
+
+// LeaderAmong returns the node that leads and is known to run, or "". A follower names a dead leader until its heartbeat
+// timeout has passed.
+func LeaderAmong(nodes []*adminv1.Node) string {
+	for _, n := range nodes {
+		if n.GetRole() == "leader" && (n.GetReachable() || len(BrokenLinksOf(nodes).At(n.GetId())) > 0) {
+			return n.GetId()
+		}
+	}
+	return ""
+}
+
 // OfNode interprets the status of a node. leader is "" if the cluster has none.
-func OfNode(n *adminv1.Node, leader string) Member {
-	problems := []string{n.GetProblem(), n.GetDivergence(), MissingContent(n)}
+func OfNode(n *adminv1.Node, leader string, broken BrokenLinks) Member {
+	problems := []string{n.GetProblem(), n.GetDivergence(), MissingContent(n), broken.At(n.GetId()).String()}
 	m := Member{
 		Name:       n.GetId(),
 		Role:       fault.Node,

@@ -243,7 +243,9 @@ type Node struct {
 	// Set if the node's version is unknown now, but was known earlier.
 	LastKnown *LastKnown `protobuf:"bytes,9,opt,name=last_known,json=lastKnown,proto3" json:"last_known,omitempty"`
 	// Identifies some problems for programs: "cannot-commit" or "other-cluster". Older nodes do not set it.
-	ProblemCause  string `protobuf:"bytes,10,opt,name=problem_cause,json=problemCause,proto3" json:"problem_cause,omitempty"`
+	ProblemCause string `protobuf:"bytes,10,opt,name=problem_cause,json=problemCause,proto3" json:"problem_cause,omitempty"`
+	// The ids of the nodes that are known to run, but that this node cannot call.
+	CannotReach   []string `protobuf:"bytes,20,rep,name=cannot_reach,json=cannotReach,proto3" json:"cannot_reach,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -346,6 +348,13 @@ func (x *Node) GetProblemCause() string {
 		return x.ProblemCause
 	}
 	return ""
+}
+
+func (x *Node) GetCannotReach() []string {
+	if x != nil {
+		return x.CannotReach
+	}
+	return nil
 }
 
 type Place struct {
@@ -8731,7 +8740,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\rStatusRequest\x12!\n" +
 	"\fvisible_only\x18\x01 \x01(\bR\vvisibleOnly\x12\x1f\n" +
 	"\vplaces_only\x18\x02 \x01(\bR\n" +
-	"placesOnly\"\xc0\x02\n" +
+	"placesOnly\"\xe3\x02\n" +
 	"\x04Node\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x12\n" +
@@ -8746,7 +8755,8 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"last_known\x18\t \x01(\v2\x1b.postern.admin.v1.LastKnownR\tlastKnown\x12#\n" +
 	"\rproblem_cause\x18\n" +
-	" \x01(\tR\fproblemCause\"\xd1\x04\n" +
+	" \x01(\tR\fproblemCause\x12!\n" +
+	"\fcannot_reach\x18\x14 \x03(\tR\vcannotReach\"\xd1\x04\n" +
 	"\x05Place\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x0e\n" +

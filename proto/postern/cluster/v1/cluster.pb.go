@@ -2184,6 +2184,166 @@ func (x *WitnessResponse) GetTerm() uint64 {
 	return 0
 }
 
+// LinkReport is what a node knows about its links to the other members.
+type LinkReport struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The node's Raft ID.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The Raft IDs of the members that do not respond to the node's calls.
+	CannotCall []string `protobuf:"bytes,2,rep,name=cannot_call,json=cannotCall,proto3" json:"cannot_call,omitempty"`
+	Term       uint64   `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
+	// Whether the node is the leader of its term.
+	Leads         bool `protobuf:"varint,4,opt,name=leads,proto3" json:"leads,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LinkReport) Reset() {
+	*x = LinkReport{}
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LinkReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LinkReport) ProtoMessage() {}
+
+func (x *LinkReport) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LinkReport.ProtoReflect.Descriptor instead.
+func (*LinkReport) Descriptor() ([]byte, []int) {
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *LinkReport) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *LinkReport) GetCannotCall() []string {
+	if x != nil {
+		return x.CannotCall
+	}
+	return nil
+}
+
+func (x *LinkReport) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *LinkReport) GetLeads() bool {
+	if x != nil {
+		return x.Leads
+	}
+	return false
+}
+
+type PingRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Report        *LinkReport            `protobuf:"bytes,1,opt,name=report,proto3" json:"report,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PingRequest) Reset() {
+	*x = PingRequest{}
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PingRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PingRequest) ProtoMessage() {}
+
+func (x *PingRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PingRequest.ProtoReflect.Descriptor instead.
+func (*PingRequest) Descriptor() ([]byte, []int) {
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *PingRequest) GetReport() *LinkReport {
+	if x != nil {
+		return x.Report
+	}
+	return nil
+}
+
+type PingResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Report        *LinkReport            `protobuf:"bytes,1,opt,name=report,proto3" json:"report,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PingResponse) Reset() {
+	*x = PingResponse{}
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PingResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PingResponse) ProtoMessage() {}
+
+func (x *PingResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PingResponse.ProtoReflect.Descriptor instead.
+func (*PingResponse) Descriptor() ([]byte, []int) {
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *PingResponse) GetReport() *LinkReport {
+	if x != nil {
+		return x.Report
+	}
+	return nil
+}
+
 type ProgressRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -2192,7 +2352,7 @@ type ProgressRequest struct {
 
 func (x *ProgressRequest) Reset() {
 	*x = ProgressRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[38]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2204,7 +2364,7 @@ func (x *ProgressRequest) String() string {
 func (*ProgressRequest) ProtoMessage() {}
 
 func (x *ProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[38]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2217,7 +2377,7 @@ func (x *ProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressRequest.ProtoReflect.Descriptor instead.
 func (*ProgressRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{38}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{41}
 }
 
 type ProgressResponse struct {
@@ -2236,14 +2396,16 @@ type ProgressResponse struct {
 	// Releases before 1.2.0 do not set it.
 	RaftId string `protobuf:"bytes,11,opt,name=raft_id,json=raftId,proto3" json:"raft_id,omitempty"`
 	// As in postern.admin.v1.Node.
-	ProblemCause  string `protobuf:"bytes,12,opt,name=problem_cause,json=problemCause,proto3" json:"problem_cause,omitempty"`
+	ProblemCause string `protobuf:"bytes,12,opt,name=problem_cause,json=problemCause,proto3" json:"problem_cause,omitempty"`
+	// The node's own report, and those that it has recently received.
+	Links         []*LinkReport `protobuf:"bytes,20,rep,name=links,proto3" json:"links,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ProgressResponse) Reset() {
 	*x = ProgressResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[39]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2255,7 +2417,7 @@ func (x *ProgressResponse) String() string {
 func (*ProgressResponse) ProtoMessage() {}
 
 func (x *ProgressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[39]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2268,7 +2430,7 @@ func (x *ProgressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressResponse.ProtoReflect.Descriptor instead.
 func (*ProgressResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{39}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ProgressResponse) GetApplied() uint64 {
@@ -2334,6 +2496,13 @@ func (x *ProgressResponse) GetProblemCause() string {
 	return ""
 }
 
+func (x *ProgressResponse) GetLinks() []*LinkReport {
+	if x != nil {
+		return x.Links
+	}
+	return nil
+}
+
 type RecordCallRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Call          *v12.ObservedCall      `protobuf:"bytes,1,opt,name=call,proto3" json:"call,omitempty"`
@@ -2343,7 +2512,7 @@ type RecordCallRequest struct {
 
 func (x *RecordCallRequest) Reset() {
 	*x = RecordCallRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[40]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2355,7 +2524,7 @@ func (x *RecordCallRequest) String() string {
 func (*RecordCallRequest) ProtoMessage() {}
 
 func (x *RecordCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[40]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2368,7 +2537,7 @@ func (x *RecordCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordCallRequest.ProtoReflect.Descriptor instead.
 func (*RecordCallRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{40}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *RecordCallRequest) GetCall() *v12.ObservedCall {
@@ -2386,7 +2555,7 @@ type RecordCallResponse struct {
 
 func (x *RecordCallResponse) Reset() {
 	*x = RecordCallResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[41]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2398,7 +2567,7 @@ func (x *RecordCallResponse) String() string {
 func (*RecordCallResponse) ProtoMessage() {}
 
 func (x *RecordCallResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[41]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2411,7 +2580,7 @@ func (x *RecordCallResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordCallResponse.ProtoReflect.Descriptor instead.
 func (*RecordCallResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{41}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{44}
 }
 
 var File_postern_cluster_v1_cluster_proto protoreflect.FileDescriptor
@@ -2556,8 +2725,19 @@ const file_postern_cluster_v1_cluster_proto_rawDesc = "" +
 	"\tlast_term\x18\x02 \x01(\x04R\blastTerm\x12\x1d\n" +
 	"\n" +
 	"last_index\x18\x03 \x01(\x04R\tlastIndex\x12\x12\n" +
-	"\x04term\x18\x04 \x01(\x04R\x04term\"\x11\n" +
-	"\x0fProgressRequest\"\xe4\x02\n" +
+	"\x04term\x18\x04 \x01(\x04R\x04term\"g\n" +
+	"\n" +
+	"LinkReport\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1f\n" +
+	"\vcannot_call\x18\x02 \x03(\tR\n" +
+	"cannotCall\x12\x12\n" +
+	"\x04term\x18\x03 \x01(\x04R\x04term\x12\x14\n" +
+	"\x05leads\x18\x04 \x01(\bR\x05leads\"E\n" +
+	"\vPingRequest\x126\n" +
+	"\x06report\x18\x01 \x01(\v2\x1e.postern.cluster.v1.LinkReportR\x06report\"F\n" +
+	"\fPingResponse\x126\n" +
+	"\x06report\x18\x01 \x01(\v2\x1e.postern.cluster.v1.LinkReportR\x06report\"\x11\n" +
+	"\x0fProgressRequest\"\x9a\x03\n" +
 	"\x10ProgressResponse\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12\x18\n" +
 	"\aproblem\x18\x02 \x01(\tR\aproblem\x12!\n" +
@@ -2570,10 +2750,11 @@ const file_postern_cluster_v1_cluster_proto_rawDesc = "" +
 	"divergence\x18\x06 \x01(\tR\n" +
 	"divergence\x12\x17\n" +
 	"\araft_id\x18\v \x01(\tR\x06raftId\x12#\n" +
-	"\rproblem_cause\x18\f \x01(\tR\fproblemCause\"G\n" +
+	"\rproblem_cause\x18\f \x01(\tR\fproblemCause\x124\n" +
+	"\x05links\x18\x14 \x03(\v2\x1e.postern.cluster.v1.LinkReportR\x05links\"G\n" +
 	"\x11RecordCallRequest\x122\n" +
 	"\x04call\x18\x01 \x01(\v2\x1e.postern.state.v1.ObservedCallR\x04call\"\x14\n" +
-	"\x12RecordCallResponse2\x9a\v\n" +
+	"\x12RecordCallResponse2\xe5\v\n" +
 	"\x04Peer\x12U\n" +
 	"\bProgress\x12#.postern.cluster.v1.ProgressRequest\x1a$.postern.cluster.v1.ProgressResponse\x12X\n" +
 	"\tReadIndex\x12$.postern.cluster.v1.ReadIndexRequest\x1a%.postern.cluster.v1.ReadIndexResponse\x12e\n" +
@@ -2582,7 +2763,8 @@ const file_postern_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x04Join\x12\x1f.postern.cluster.v1.JoinRequest\x1a .postern.cluster.v1.JoinResponse\x12X\n" +
 	"\tIntroduce\x12$.postern.cluster.v1.IntroduceRequest\x1a%.postern.cluster.v1.IntroduceResponse\x12U\n" +
 	"\bIsMember\x12#.postern.cluster.v1.IsMemberRequest\x1a$.postern.cluster.v1.IsMemberResponse\x12R\n" +
-	"\aWitness\x12\".postern.cluster.v1.WitnessRequest\x1a#.postern.cluster.v1.WitnessResponse\x12V\n" +
+	"\aWitness\x12\".postern.cluster.v1.WitnessRequest\x1a#.postern.cluster.v1.WitnessResponse\x12I\n" +
+	"\x04Ping\x12\x1f.postern.cluster.v1.PingRequest\x1a .postern.cluster.v1.PingResponse\x12V\n" +
 	"\aForward\x12\".postern.cluster.v1.ForwardRequest\x1a#.postern.cluster.v1.ForwardResponse(\x010\x01\x12O\n" +
 	"\x06Settle\x12!.postern.cluster.v1.SettleRequest\x1a\".postern.cluster.v1.SettleResponse\x12^\n" +
 	"\vRecordUsage\x12&.postern.cluster.v1.RecordUsageRequest\x1a'.postern.cluster.v1.RecordUsageResponse\x12[\n" +
@@ -2605,7 +2787,7 @@ func file_postern_cluster_v1_cluster_proto_rawDescGZIP() []byte {
 	return file_postern_cluster_v1_cluster_proto_rawDescData
 }
 
-var file_postern_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_postern_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
 var file_postern_cluster_v1_cluster_proto_goTypes = []any{
 	(*HoldContentRequest)(nil),   // 0: postern.cluster.v1.HoldContentRequest
 	(*HoldContentResponse)(nil),  // 1: postern.cluster.v1.HoldContentResponse
@@ -2645,19 +2827,22 @@ var file_postern_cluster_v1_cluster_proto_goTypes = []any{
 	(*IsMemberResponse)(nil),     // 35: postern.cluster.v1.IsMemberResponse
 	(*WitnessRequest)(nil),       // 36: postern.cluster.v1.WitnessRequest
 	(*WitnessResponse)(nil),      // 37: postern.cluster.v1.WitnessResponse
-	(*ProgressRequest)(nil),      // 38: postern.cluster.v1.ProgressRequest
-	(*ProgressResponse)(nil),     // 39: postern.cluster.v1.ProgressResponse
-	(*RecordCallRequest)(nil),    // 40: postern.cluster.v1.RecordCallRequest
-	(*RecordCallResponse)(nil),   // 41: postern.cluster.v1.RecordCallResponse
-	(*v1.RefusedProcess)(nil),    // 42: postern.sync.v1.RefusedProcess
-	(*v1.Rejection)(nil),         // 43: postern.sync.v1.Rejection
-	(*v1.Pending)(nil),           // 44: postern.sync.v1.Pending
-	(*v11.Usage)(nil),            // 45: postern.edge.v1.Usage
-	(v1.Domain)(0),               // 46: postern.sync.v1.Domain
-	(*v1.Query)(nil),             // 47: postern.sync.v1.Query
-	(*v1.Answer)(nil),            // 48: postern.sync.v1.Answer
-	(*v1.Certificate)(nil),       // 49: postern.sync.v1.Certificate
-	(*v12.ObservedCall)(nil),     // 50: postern.state.v1.ObservedCall
+	(*LinkReport)(nil),           // 38: postern.cluster.v1.LinkReport
+	(*PingRequest)(nil),          // 39: postern.cluster.v1.PingRequest
+	(*PingResponse)(nil),         // 40: postern.cluster.v1.PingResponse
+	(*ProgressRequest)(nil),      // 41: postern.cluster.v1.ProgressRequest
+	(*ProgressResponse)(nil),     // 42: postern.cluster.v1.ProgressResponse
+	(*RecordCallRequest)(nil),    // 43: postern.cluster.v1.RecordCallRequest
+	(*RecordCallResponse)(nil),   // 44: postern.cluster.v1.RecordCallResponse
+	(*v1.RefusedProcess)(nil),    // 45: postern.sync.v1.RefusedProcess
+	(*v1.Rejection)(nil),         // 46: postern.sync.v1.Rejection
+	(*v1.Pending)(nil),           // 47: postern.sync.v1.Pending
+	(*v11.Usage)(nil),            // 48: postern.edge.v1.Usage
+	(v1.Domain)(0),               // 49: postern.sync.v1.Domain
+	(*v1.Query)(nil),             // 50: postern.sync.v1.Query
+	(*v1.Answer)(nil),            // 51: postern.sync.v1.Answer
+	(*v1.Certificate)(nil),       // 52: postern.sync.v1.Certificate
+	(*v12.ObservedCall)(nil),     // 53: postern.state.v1.ObservedCall
 }
 var file_postern_cluster_v1_cluster_proto_depIdxs = []int32{
 	9,  // 0: postern.cluster.v1.ForwardRequest.calls:type_name -> postern.cluster.v1.ForwardedCall
@@ -2665,59 +2850,64 @@ var file_postern_cluster_v1_cluster_proto_depIdxs = []int32{
 	12, // 2: postern.cluster.v1.ForwardResponse.answers:type_name -> postern.cluster.v1.ForwardedAnswer
 	10, // 3: postern.cluster.v1.ForwardedAnswer.metadata:type_name -> postern.cluster.v1.Header
 	18, // 4: postern.cluster.v1.ReportPlacesRequest.reports:type_name -> postern.cluster.v1.PlaceReport
-	42, // 5: postern.cluster.v1.ReportPlacesRequest.refused:type_name -> postern.sync.v1.RefusedProcess
-	43, // 6: postern.cluster.v1.PlaceReport.rejections:type_name -> postern.sync.v1.Rejection
-	44, // 7: postern.cluster.v1.PlaceReport.pending:type_name -> postern.sync.v1.Pending
+	45, // 5: postern.cluster.v1.ReportPlacesRequest.refused:type_name -> postern.sync.v1.RefusedProcess
+	46, // 6: postern.cluster.v1.PlaceReport.rejections:type_name -> postern.sync.v1.Rejection
+	47, // 7: postern.cluster.v1.PlaceReport.pending:type_name -> postern.sync.v1.Pending
 	21, // 8: postern.cluster.v1.RecordUsageRequest.reports:type_name -> postern.cluster.v1.EdgeUsage
-	45, // 9: postern.cluster.v1.EdgeUsage.usage:type_name -> postern.edge.v1.Usage
-	46, // 10: postern.cluster.v1.AskRequest.domain:type_name -> postern.sync.v1.Domain
-	47, // 11: postern.cluster.v1.AskRequest.query:type_name -> postern.sync.v1.Query
+	48, // 9: postern.cluster.v1.EdgeUsage.usage:type_name -> postern.edge.v1.Usage
+	49, // 10: postern.cluster.v1.AskRequest.domain:type_name -> postern.sync.v1.Domain
+	50, // 11: postern.cluster.v1.AskRequest.query:type_name -> postern.sync.v1.Query
 	25, // 12: postern.cluster.v1.AskResponse.replies:type_name -> postern.cluster.v1.Reply
-	48, // 13: postern.cluster.v1.Reply.answer:type_name -> postern.sync.v1.Answer
+	51, // 13: postern.cluster.v1.Reply.answer:type_name -> postern.sync.v1.Answer
 	31, // 14: postern.cluster.v1.IntroduceRequest.node:type_name -> postern.cluster.v1.NodeDescription
 	31, // 15: postern.cluster.v1.IntroduceResponse.node:type_name -> postern.cluster.v1.NodeDescription
 	30, // 16: postern.cluster.v1.NodeDescription.cluster:type_name -> postern.cluster.v1.ClusterIdentity
 	31, // 17: postern.cluster.v1.Greeting.node:type_name -> postern.cluster.v1.NodeDescription
 	30, // 18: postern.cluster.v1.IdentityEntry.cluster:type_name -> postern.cluster.v1.ClusterIdentity
-	49, // 19: postern.cluster.v1.ProgressResponse.certificates:type_name -> postern.sync.v1.Certificate
-	50, // 20: postern.cluster.v1.RecordCallRequest.call:type_name -> postern.state.v1.ObservedCall
-	38, // 21: postern.cluster.v1.Peer.Progress:input_type -> postern.cluster.v1.ProgressRequest
-	15, // 22: postern.cluster.v1.Peer.ReadIndex:input_type -> postern.cluster.v1.ReadIndexRequest
-	17, // 23: postern.cluster.v1.Peer.ReportPlaces:input_type -> postern.cluster.v1.ReportPlacesRequest
-	23, // 24: postern.cluster.v1.Peer.Ask:input_type -> postern.cluster.v1.AskRequest
-	26, // 25: postern.cluster.v1.Peer.Join:input_type -> postern.cluster.v1.JoinRequest
-	28, // 26: postern.cluster.v1.Peer.Introduce:input_type -> postern.cluster.v1.IntroduceRequest
-	34, // 27: postern.cluster.v1.Peer.IsMember:input_type -> postern.cluster.v1.IsMemberRequest
-	36, // 28: postern.cluster.v1.Peer.Witness:input_type -> postern.cluster.v1.WitnessRequest
-	8,  // 29: postern.cluster.v1.Peer.Forward:input_type -> postern.cluster.v1.ForwardRequest
-	13, // 30: postern.cluster.v1.Peer.Settle:input_type -> postern.cluster.v1.SettleRequest
-	20, // 31: postern.cluster.v1.Peer.RecordUsage:input_type -> postern.cluster.v1.RecordUsageRequest
-	40, // 32: postern.cluster.v1.Peer.RecordCall:input_type -> postern.cluster.v1.RecordCallRequest
-	4,  // 33: postern.cluster.v1.Peer.SaveContent:input_type -> postern.cluster.v1.SaveContentRequest
-	6,  // 34: postern.cluster.v1.Peer.ReadContent:input_type -> postern.cluster.v1.ReadContentRequest
-	0,  // 35: postern.cluster.v1.Peer.HoldContent:input_type -> postern.cluster.v1.HoldContentRequest
-	2,  // 36: postern.cluster.v1.Peer.StateHash:input_type -> postern.cluster.v1.StateHashRequest
-	39, // 37: postern.cluster.v1.Peer.Progress:output_type -> postern.cluster.v1.ProgressResponse
-	16, // 38: postern.cluster.v1.Peer.ReadIndex:output_type -> postern.cluster.v1.ReadIndexResponse
-	19, // 39: postern.cluster.v1.Peer.ReportPlaces:output_type -> postern.cluster.v1.ReportPlacesResponse
-	24, // 40: postern.cluster.v1.Peer.Ask:output_type -> postern.cluster.v1.AskResponse
-	27, // 41: postern.cluster.v1.Peer.Join:output_type -> postern.cluster.v1.JoinResponse
-	29, // 42: postern.cluster.v1.Peer.Introduce:output_type -> postern.cluster.v1.IntroduceResponse
-	35, // 43: postern.cluster.v1.Peer.IsMember:output_type -> postern.cluster.v1.IsMemberResponse
-	37, // 44: postern.cluster.v1.Peer.Witness:output_type -> postern.cluster.v1.WitnessResponse
-	11, // 45: postern.cluster.v1.Peer.Forward:output_type -> postern.cluster.v1.ForwardResponse
-	14, // 46: postern.cluster.v1.Peer.Settle:output_type -> postern.cluster.v1.SettleResponse
-	22, // 47: postern.cluster.v1.Peer.RecordUsage:output_type -> postern.cluster.v1.RecordUsageResponse
-	41, // 48: postern.cluster.v1.Peer.RecordCall:output_type -> postern.cluster.v1.RecordCallResponse
-	5,  // 49: postern.cluster.v1.Peer.SaveContent:output_type -> postern.cluster.v1.SaveContentResponse
-	7,  // 50: postern.cluster.v1.Peer.ReadContent:output_type -> postern.cluster.v1.ReadContentResponse
-	1,  // 51: postern.cluster.v1.Peer.HoldContent:output_type -> postern.cluster.v1.HoldContentResponse
-	3,  // 52: postern.cluster.v1.Peer.StateHash:output_type -> postern.cluster.v1.StateHashResponse
-	37, // [37:53] is the sub-list for method output_type
-	21, // [21:37] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	38, // 19: postern.cluster.v1.PingRequest.report:type_name -> postern.cluster.v1.LinkReport
+	38, // 20: postern.cluster.v1.PingResponse.report:type_name -> postern.cluster.v1.LinkReport
+	52, // 21: postern.cluster.v1.ProgressResponse.certificates:type_name -> postern.sync.v1.Certificate
+	38, // 22: postern.cluster.v1.ProgressResponse.links:type_name -> postern.cluster.v1.LinkReport
+	53, // 23: postern.cluster.v1.RecordCallRequest.call:type_name -> postern.state.v1.ObservedCall
+	41, // 24: postern.cluster.v1.Peer.Progress:input_type -> postern.cluster.v1.ProgressRequest
+	15, // 25: postern.cluster.v1.Peer.ReadIndex:input_type -> postern.cluster.v1.ReadIndexRequest
+	17, // 26: postern.cluster.v1.Peer.ReportPlaces:input_type -> postern.cluster.v1.ReportPlacesRequest
+	23, // 27: postern.cluster.v1.Peer.Ask:input_type -> postern.cluster.v1.AskRequest
+	26, // 28: postern.cluster.v1.Peer.Join:input_type -> postern.cluster.v1.JoinRequest
+	28, // 29: postern.cluster.v1.Peer.Introduce:input_type -> postern.cluster.v1.IntroduceRequest
+	34, // 30: postern.cluster.v1.Peer.IsMember:input_type -> postern.cluster.v1.IsMemberRequest
+	36, // 31: postern.cluster.v1.Peer.Witness:input_type -> postern.cluster.v1.WitnessRequest
+	39, // 32: postern.cluster.v1.Peer.Ping:input_type -> postern.cluster.v1.PingRequest
+	8,  // 33: postern.cluster.v1.Peer.Forward:input_type -> postern.cluster.v1.ForwardRequest
+	13, // 34: postern.cluster.v1.Peer.Settle:input_type -> postern.cluster.v1.SettleRequest
+	20, // 35: postern.cluster.v1.Peer.RecordUsage:input_type -> postern.cluster.v1.RecordUsageRequest
+	43, // 36: postern.cluster.v1.Peer.RecordCall:input_type -> postern.cluster.v1.RecordCallRequest
+	4,  // 37: postern.cluster.v1.Peer.SaveContent:input_type -> postern.cluster.v1.SaveContentRequest
+	6,  // 38: postern.cluster.v1.Peer.ReadContent:input_type -> postern.cluster.v1.ReadContentRequest
+	0,  // 39: postern.cluster.v1.Peer.HoldContent:input_type -> postern.cluster.v1.HoldContentRequest
+	2,  // 40: postern.cluster.v1.Peer.StateHash:input_type -> postern.cluster.v1.StateHashRequest
+	42, // 41: postern.cluster.v1.Peer.Progress:output_type -> postern.cluster.v1.ProgressResponse
+	16, // 42: postern.cluster.v1.Peer.ReadIndex:output_type -> postern.cluster.v1.ReadIndexResponse
+	19, // 43: postern.cluster.v1.Peer.ReportPlaces:output_type -> postern.cluster.v1.ReportPlacesResponse
+	24, // 44: postern.cluster.v1.Peer.Ask:output_type -> postern.cluster.v1.AskResponse
+	27, // 45: postern.cluster.v1.Peer.Join:output_type -> postern.cluster.v1.JoinResponse
+	29, // 46: postern.cluster.v1.Peer.Introduce:output_type -> postern.cluster.v1.IntroduceResponse
+	35, // 47: postern.cluster.v1.Peer.IsMember:output_type -> postern.cluster.v1.IsMemberResponse
+	37, // 48: postern.cluster.v1.Peer.Witness:output_type -> postern.cluster.v1.WitnessResponse
+	40, // 49: postern.cluster.v1.Peer.Ping:output_type -> postern.cluster.v1.PingResponse
+	11, // 50: postern.cluster.v1.Peer.Forward:output_type -> postern.cluster.v1.ForwardResponse
+	14, // 51: postern.cluster.v1.Peer.Settle:output_type -> postern.cluster.v1.SettleResponse
+	22, // 52: postern.cluster.v1.Peer.RecordUsage:output_type -> postern.cluster.v1.RecordUsageResponse
+	44, // 53: postern.cluster.v1.Peer.RecordCall:output_type -> postern.cluster.v1.RecordCallResponse
+	5,  // 54: postern.cluster.v1.Peer.SaveContent:output_type -> postern.cluster.v1.SaveContentResponse
+	7,  // 55: postern.cluster.v1.Peer.ReadContent:output_type -> postern.cluster.v1.ReadContentResponse
+	1,  // 56: postern.cluster.v1.Peer.HoldContent:output_type -> postern.cluster.v1.HoldContentResponse
+	3,  // 57: postern.cluster.v1.Peer.StateHash:output_type -> postern.cluster.v1.StateHashResponse
+	41, // [41:58] is the sub-list for method output_type
+	24, // [24:41] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_postern_cluster_v1_cluster_proto_init() }
@@ -2731,7 +2921,7 @@ func file_postern_cluster_v1_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_cluster_v1_cluster_proto_rawDesc), len(file_postern_cluster_v1_cluster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   42,
+			NumMessages:   45,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -29,6 +29,7 @@ const (
 	Peer_Introduce_FullMethodName    = "/postern.cluster.v1.Peer/Introduce"
 	Peer_IsMember_FullMethodName     = "/postern.cluster.v1.Peer/IsMember"
 	Peer_Witness_FullMethodName      = "/postern.cluster.v1.Peer/Witness"
+	Peer_Ping_FullMethodName         = "/postern.cluster.v1.Peer/Ping"
 	Peer_Forward_FullMethodName      = "/postern.cluster.v1.Peer/Forward"
 	Peer_Settle_FullMethodName       = "/postern.cluster.v1.Peer/Settle"
 	Peer_RecordUsage_FullMethodName  = "/postern.cluster.v1.Peer/RecordUsage"
@@ -68,6 +69,8 @@ type PeerClient interface {
 	// Witness reports whether, as far as this node can tell, the leader's process has exited or has given
 	// up the leadership.
 	Witness(ctx context.Context, in *WitnessRequest, opts ...grpc.CallOption) (*WitnessResponse, error)
+	// Ping tests that the caller can call this node, and exchanges what the two nodes know about their links.
+	Ping(ctx context.Context, in *PingRequest, opts ...grpc.CallOption) (*PingResponse, error)
 	// Forward carries the writes of a node's clients to the leader of one term, many in a
 	// message. Answers come in any order.
 	Forward(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ForwardRequest, ForwardResponse], error)
@@ -175,6 +178,16 @@ func (c *peerClient) Witness(ctx context.Context, in *WitnessRequest, opts ...gr
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(WitnessResponse)
 	err := c.cc.Invoke(ctx, Peer_Witness_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *peerClient) Ping(ctx context.Context, in *PingRequest, opts ...grpc.CallOption) (*PingResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PingResponse)
+	err := c.cc.Invoke(ctx, Peer_Ping_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -305,6 +318,8 @@ type PeerServer interface {
 	// Witness reports whether, as far as this node can tell, the leader's process has exited or has given
 	// up the leadership.
 	Witness(context.Context, *WitnessRequest) (*WitnessResponse, error)
+	// Ping tests that the caller can call this node, and exchanges what the two nodes know about their links.
+	Ping(context.Context, *PingRequest) (*PingResponse, error)
 	// Forward carries the writes of a node's clients to the leader of one term, many in a
 	// message. Answers come in any order.
 	Forward(grpc.BidiStreamingServer[ForwardRequest, ForwardResponse]) error
@@ -358,6 +373,9 @@ func (UnimplementedPeerServer) IsMember(context.Context, *IsMemberRequest) (*IsM
 }
 func (UnimplementedPeerServer) Witness(context.Context, *WitnessRequest) (*WitnessResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Witness not implemented")
+}
+func (UnimplementedPeerServer) Ping(context.Context, *PingRequest) (*PingResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Ping not implemented")
 }
 func (UnimplementedPeerServer) Forward(grpc.BidiStreamingServer[ForwardRequest, ForwardResponse]) error {
 	return status.Error(codes.Unimplemented, "method Forward not implemented")
@@ -537,6 +555,24 @@ func _Peer_Witness_Handler(srv interface{}, ctx context.Context, dec func(interf
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Peer_Ping_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PingRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServer).Ping(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Peer_Ping_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServer).Ping(ctx, req.(*PingRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Peer_Forward_Handler(srv interface{}, stream grpc.ServerStream) error {
 	return srv.(PeerServer).Forward(&grpc.GenericServerStream[ForwardRequest, ForwardResponse]{ServerStream: stream})
 }
@@ -686,6 +722,10 @@ var Peer_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Witness",
 			Handler:    _Peer_Witness_Handler,
+		},
+		{
+			MethodName: "Ping",
+			Handler:    _Peer_Ping_Handler,
 		},
 		{
 			MethodName: "Settle",
