@@ -87,6 +87,17 @@ func (h *raftHealth) majorityThroughout(from, to int64) []string {
 	return findConnected(nil, healthy, possible/2+1, cuts)
 }
 
+// isShutOut reports whether a healthy majority exists at a time, none of whose members a firewall lets call the node.
+func (h *raftHealth) isShutOut(node string, at int64) bool {
+	mayCall := func(caller string) bool {
+		return caller == node || !slices.ContainsFunc(h.faults, func(p period) bool {
+			return p.fault.Effect == fault.Firewall && p.overlaps(at, at) && joins(p.fault, caller, node)
+		})
+	}
+	majority := h.majorityThroughout(at, at)
+	return majority != nil && !slices.ContainsFunc(majority, mayCall)
+}
+
 // votersThroughout returns the nodes that were reliable voters during the whole period, and the number of nodes that
 // may have been voters at some time in it.
 func (h *raftHealth) votersThroughout(from, to int64) (reliable []string, possible int) {
@@ -159,7 +170,7 @@ func effectOnNodes(p period) nodeEffect {
 	case f.Kind == fault.Link && parts&partNodes == 0:
 		// The load cannot reach these nodes.
 		return disablesNodes
-	case f.Kind == fault.Link && (f.Effect == fault.Cut || f.Effect == fault.Blackhole):
+	case f.Kind == fault.Link && (f.Effect == fault.Cut || f.Effect == fault.Blackhole || f.Effect == fault.Firewall):
 		if parts&partClients != 0 {
 			return disablesNodes
 		}

@@ -63,6 +63,10 @@ func (p *progressChecker) addWrite(l history.Line) {
 		// Another write has succeeded since this write began.
 		return
 	}
+	if l.Outcome == history.OK && p.health.isShutOut(l.Target, l.Call) {
+		// A leader behind a firewall commits its own clients' writes, which does not help the clients of the majority.
+		return
+	}
 	if len(p.failures) == 0 || l.Call < p.firstFailure.Call {
 		p.firstFailure = l
 	}

@@ -77,3 +77,23 @@ func TestProgress(t *testing.T) {
 		})
 	}
 }
+
+func TestProgressBehindAFirewall(t *testing.T) {
+	for writable, want := range map[string]Result{"n1": Violated, "n2": Held} {
+		checkers := New(Config{Progress: 20 * time.Second})
+		checkers.Add(line(t, "0 0 voters members=n1,n2,n3"))
+		checkers.Add(line(t, "0 0 fault key=1 value=link_n2,n3_n1_firewall members=n1,n2,n3"))
+		for ms := 1; ms < 25_000; ms += 500 {
+			for _, node := range []string{"n1", "n2", "n3"} {
+				outcome := history.Unknown
+				if node == writable {
+					outcome = history.OK
+				}
+				checkers.Add(line(t, fmt.Sprintf("%d %d write at=%s outcome=%s", ms, ms+5, node, outcome)))
+			}
+		}
+		if v := checkers.Verdict(16); v.Result != want {
+			t.Errorf("with writes only at %s, the guarantee is %s (%s), want %s", writable, v.Result, v.Why, want)
+		}
+	}
+}

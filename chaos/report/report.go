@@ -238,6 +238,8 @@ func describeUnreachability(text string) string {
 		return fmt.Sprintf("%s and %s could not reach each other.", on, to)
 	case f.Kind == fault.Link && (f.Effect == fault.Cut || f.Effect == fault.Blackhole):
 		return fmt.Sprintf("%s could not reach %s, which could still send.", on, to)
+	case f.Effect == fault.Firewall:
+		return fmt.Sprintf("%s could not connect to %s.", on, to)
 	}
 	return ""
 }

@@ -33,8 +33,15 @@ func (c *raftNode) requestVotes(pre bool) {
 	}
 }
 
-// send calls do on another node, if the message arrives.
+// send delivers a request, for which this node must be able to connect to the other node.
 func (c *raftNode) send(id string, bytes int, do func(to *raftNode)) {
+	if !c.cluster.network.hitsFirewall(c.id, id) {
+		c.deliver(id, bytes, do)
+	}
+}
+
+// deliver calls do on another node, if the request or response arrives.
+func (c *raftNode) deliver(id string, bytes int, do func(to *raftNode)) {
 	if c.isolated {
 		return
 	}
@@ -57,7 +64,7 @@ func (c *raftNode) handleVoteRequest(from *raftNode, pre bool, term, last, lastT
 		// A node that is in contact with a leader votes for no other candidate.
 		lost := c.role != roleLeader && (c.leader == "" || c.p.world.steady-c.lastLeaderContact > heartbeatTimeout/2)
 		if lost && upToDate && term > c.term {
-			c.send(from.id, headerBytes, func(to *raftNode) { to.handleVoteGranted(c.id, true, term) })
+			c.deliver(from.id, headerBytes, func(to *raftNode) { to.handleVoteGranted(c.id, true, term) })
 		}
 		return
 	}
@@ -68,7 +75,7 @@ func (c *raftNode) handleVoteRequest(from *raftNode, pre bool, term, last, lastT
 	c.resetElectionTimer(c.randomElectionTimeout())
 	c.persist(func(s *persistentState) { s.vote = from.id }, func() {
 		if c.term == term {
-			c.send(from.id, headerBytes, func(to *raftNode) { to.handleVoteGranted(c.id, false, term) })
+			c.deliver(from.id, headerBytes, func(to *raftNode) { to.handleVoteGranted(c.id, false, term) })
 		}
 	})
 }
@@ -116,6 +123,7 @@ func (c *raftNode) becomeLeader() {
 	for _, id := range c.peers {
 		c.nextIndex[id], c.lastContact[id] = c.lastIndex()+1, c.p.world.steady
 	}
+	c.lastCallable = c.p.world.steady
 	c.setRole(roleLeader, c.id)
 	c.termStartIndex = c.lastIndex() + 1
 	c.appendEntry(nil)
@@ -139,6 +147,7 @@ func (c *raftNode) tickHeartbeat(term uint64) {
 		return
 	}
 	c.broadcastHeartbeat()
+	c.yieldIfUncallable()
 	c.p.world.scheduleAfter(heartbeatInterval, c.p, func() { c.tickHeartbeat(term) })
 }
 
@@ -158,7 +167,7 @@ func (c *raftNode) handleHeartbeat(from *raftNode, term, round, commit uint64) {
 		return
 	}
 	c.commitAndApply(min(commit, c.lastIndex()))
-	c.send(from.id, headerBytes, func(to *raftNode) {
+	c.deliver(from.id, headerBytes, func(to *raftNode) {
 		if to.role == roleLeader && to.term == term {
 			to.ackedRound[c.id] = max(to.ackedRound[c.id], round)
 			to.recordPeerContact(c.id)
@@ -179,7 +188,7 @@ func (c *raftNode) maybeFollowLeader(from *raftNode, term uint64) bool {
 	c.maybeAdoptTerm(term)
 	if term < c.term {
 		newer := c.term
-		c.send(from.id, headerBytes, func(to *raftNode) { to.maybeAdoptTerm(newer) })
+		c.deliver(from.id, headerBytes, func(to *raftNode) { to.maybeAdoptTerm(newer) })
 		return false
 	}
 	c.preVoting = false

@@ -46,7 +46,7 @@ var _ runner.Cluster = (*faultInjector)(nil)
 // supportedFaults lists the faults that can be simulated. The remaining faults need real programs, sockets or
 // machines.
 var supportedFaults = map[fault.Kind][]fault.Effect{
-	fault.Link:      {fault.Cut, fault.Blackhole, fault.Delay, fault.Loss, fault.Corrupt, fault.Reset, fault.Rate},
+	fault.Link:      {fault.Cut, fault.Blackhole, fault.Firewall, fault.Delay, fault.Loss, fault.Corrupt, fault.Reset, fault.Rate},
 	fault.Disk:      {fault.Slow, fault.Hang, fault.Full, fault.Torn, fault.Lost},
 	fault.Process:   {fault.Kill, fault.Pause},
 	fault.Clock:     {fault.Jump, fault.Rate},

@@ -38,6 +38,7 @@ func newNetwork(w *world) *network {
 type linkFaults struct {
 	from, to       string
 	cut, blackhole bool
+	firewall       bool
 	delay, jitter  time.Duration
 	loss, corrupt  float64
 	reset          float64
@@ -65,6 +66,8 @@ func (n *network) faultsBetween(from, to string) linkFaults {
 			l.cut = true
 		case fault.Blackhole:
 			l.blackhole = true
+		case fault.Firewall:
+			l.firewall = true
 		case fault.Delay:
 			l.delay, l.jitter = l.delay+f.Time, l.jitter+f.Jitter
 		case fault.Loss:
@@ -86,6 +89,12 @@ func (n *network) faultsBetween(from, to string) linkFaults {
 // in either direction breaks it.
 func (n *network) isCut(a, b string) bool {
 	return n.faultsBetween(a, b).cut || n.faultsBetween(b, a).cut
+}
+
+// hitsFirewall reports whether a firewall drops the connections that a client opens to a server, and counts the hit.
+func (n *network) hitsFirewall(client, server string) bool {
+	n.countLinkHit(client, server, fault.Firewall)
+	return n.faultsBetween(client, server).firewall
 }
 
 // sampleLatency returns how long a message takes. Lost packets are sent again.
@@ -186,7 +195,8 @@ func (c *conn) send(from, bytes int, deliver func()) {
 		return
 	}
 	l := c.net.faultsBetween(c.ends[from].name, c.ends[1-from].name)
-	if l.blackhole || len(c.blocked) > 0 && slices.ContainsFunc(c.blocked, func(p blockedMessage) bool { return p.from == from }) {
+	isDropped := l.blackhole || c.net.hitsFirewall(c.ends[0].name, c.ends[1].name)
+	if isDropped || slices.ContainsFunc(c.blocked, func(p blockedMessage) bool { return p.from == from }) {
 		c.net.countLinkHit(l.from, l.to, fault.Blackhole)
 		c.blocked = append(c.blocked, blockedMessage{from, bytes, deliver})
 		return

@@ -99,6 +99,8 @@ type raftNode struct {
 	preVoting bool
 	// transferring is true while the leader hands over its leadership, and accepts no writes.
 	transferring bool
+	// lastCallable is the last time at which a majority could call this leader.
+	lastCallable time.Duration
 	// isolated is true while the node neither sends nor receives Raft messages because its disk hangs, so that
 	// the other nodes elect a new leader.
 	isolated      bool

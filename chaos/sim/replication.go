@@ -109,7 +109,7 @@ func (c *raftNode) handleAppendEntries(
 		return
 	}
 	reply := func(ok bool, have uint64) {
-		c.send(from.id, headerBytes, func(*raftNode) { answer(ok, have) })
+		c.deliver(from.id, headerBytes, func(*raftNode) { answer(ok, have) })
 	}
 	if before > c.lastIndex() {
 		reply(false, c.lastIndex())
@@ -149,7 +149,7 @@ func (c *raftNode) installSnapshot(
 	c.commitIndex, c.appliedIndex = base, base
 	c.persist(func(s *persistentState) { s.snapshot, s.base, s.baseTerm, s.log = snapshot, base, baseTerm, nil }, func() {
 		c.syncedIndex = c.lastIndex()
-		c.send(from.id, headerBytes, func(*raftNode) { answer(true, base) })
+		c.deliver(from.id, headerBytes, func(*raftNode) { answer(true, base) })
 	})
 }
 

@@ -98,3 +98,36 @@ func (c *raftNode) handleTimeoutNow(term uint64) {
 	c.resetElectionTimer(c.randomElectionTimeout())
 	c.startElection()
 }
+
+// uncallableTimeout is how long the pings of package cluster take to convince a leader that no majority can call it.
+const uncallableTimeout = 7 * heartbeatTimeout / 2
+
+// yieldIfUncallable transfers the leadership if firewalls keep a majority from calling this leader.
+func (c *raftNode) yieldIfUncallable() {
+	if c.isCallableByMajority(c.id) {
+		c.lastCallable = c.p.world.steady
+	}
+	if c.p.world.steady-c.lastCallable < uncallableTimeout {
+		return
+	}
+	c.lastCallable = c.p.world.steady
+	if i := slices.IndexFunc(c.peers, c.isCallableByMajority); i >= 0 {
+		// A failed transfer is repeated after the next timeout.
+		c.p.startTask(func() { _ = c.transferLeadership(context.Background(), c.peers[i]) })
+	}
+}
+
+// isCallableByMajority reports whether no firewall separates a node from a majority of the nodes that this leader hears.
+func (c *raftNode) isCallableByMajority(id string) bool {
+	isConnected := func(other string) bool {
+		isHeard := other == c.id || c.p.world.steady-c.lastContact[other] < heartbeatTimeout
+		return isHeard && !c.cluster.network.faultsBetween(id, other).firewall && !c.cluster.network.faultsBetween(other, id).firewall
+	}
+	connected := 0
+	for _, other := range append([]string{c.id}, c.peers...) {
+		if isConnected(other) {
+			connected++
+		}
+	}
+	return isConnected(id) && c.isMajority(connected)
+}

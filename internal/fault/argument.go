@@ -30,6 +30,7 @@ var forms = map[Kind]map[Effect][]argument{
 	Link: {
 		Cut:       nil,
 		Blackhole: nil,
+		Firewall:  nil,
 		Delay:     {howLong, jitter},
 		Loss:      {share},
 		Duplicate: {share},

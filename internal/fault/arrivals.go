@@ -102,7 +102,7 @@ func (a *arrivals) read(w *wire, from source, b []byte) (int, net.Addr, error) {
 			look = a.queue[0].at
 		}
 		if !a.packets && held || a.size >= queueLimit || len(a.queue) > 0 && a.queue[len(a.queue)-1].err != nil {
-			p.receiving().counters.hit(Blackhole)
+			p.receiving().counters.hit(Blackhole, Firewall)
 			a.wait(look)
 			continue
 		}

@@ -121,7 +121,7 @@ func (s *stream) queue(data []byte, end ending) {
 		d.schedule.rest()
 	}
 	e := s.path.Load().sending()
-	e.counters.hit(Blackhole)
+	e.counters.hit(Blackhole, Firewall)
 	at := d.schedule.inOrder(e, time.Now(), len(data))
 	d.queue = append(d.queue, piece{at: at, data: d.schedule.corrupted(e, data), end: end})
 	d.size += len(data)

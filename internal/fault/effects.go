@@ -39,7 +39,7 @@ func (e *effects) add(c *counter) {
 		e.cut = true
 	case Refuse:
 		e.cut = true
-	case Blackhole:
+	case Blackhole, Firewall:
 		e.blackhole = true
 	case Slow:
 		e.answer += f.Time
@@ -150,7 +150,16 @@ func (f Fault) directions(self string, other *peer) (out, in bool) {
 	case Link:
 		from := slices.Contains(f.On, self) && other.in(f.To)
 		to := other.in(f.On) && slices.Contains(f.To, self)
-		return from || f.Both && to, to || f.Both && from
+		out = from || f.Both && to
+		in = to || f.Both && from
+		switch {
+		case f.Effect != Firewall:
+			return out, in
+		case other.name == Clients:
+			// The peer has opened the connection.
+			return in, in
+		}
+		return out, out
 	}
 	return false, false
 }
@@ -267,7 +276,7 @@ const maxBacklog = time.Second
 // packet applies the faults to one UDP packet. It calls deliver with the arrival time of each copy: not at
 // all if the packet is lost, and twice if it is duplicated.
 func (s *schedule) packet(e *effects, now time.Time, data []byte, deliver func(at time.Time, data []byte)) {
-	e.counters.hit(Cut, Blackhole)
+	e.counters.hit(Cut, Blackhole, Firewall)
 	if e.cut || e.blackhole || s.happens(e, Loss, e.loss) || s.free.Sub(now) > maxBacklog {
 		return
 	}

@@ -54,6 +54,7 @@ type Effect string
 const (
 	Cut          Effect = "cut"
 	Blackhole    Effect = "blackhole"
+	Firewall     Effect = "firewall"
 	Delay        Effect = "delay"
 	Loss         Effect = "loss"
 	Duplicate    Effect = "duplicate"

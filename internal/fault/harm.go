@@ -20,6 +20,7 @@ var harms = map[Kind]map[Effect]Harm{
 	Link: {
 		Cut:       FailsAll,
 		Blackhole: FailsAll,
+		Firewall:  FailsAll,
 		Reset:     FailsAll,
 		Corrupt:   FailsAll,
 		Loss:      FailsAll,

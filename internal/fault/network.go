@@ -20,7 +20,8 @@ import (
 //
 // As on a real link, TCP hides some effects: lost data arrives late, and nothing is duplicated or
 // reordered. Cut breaks open connections, which both ends notice, and refuses new ones. Reset breaks a
-// connection when it carries data, but refuses none. Under Blackhole, data waits until the fault ends.
+// connection when it carries data, but refuses none. Under Blackhole, data waits until the fault ends. Firewall is a
+// black hole only for the connections that its first end opens to its second end.
 //
 // If set is nil, Network returns inner.
 func Network(inner netx.Network, set *Set) netx.Network {
@@ -122,7 +123,7 @@ func (n *network) connect(ctx context.Context, to *peer) error {
 			p.refused()
 			return os.NewSyscallError("connect", syscall.ECONNREFUSED)
 		}
-		p.hit(Blackhole, Delay)
+		p.hit(Blackhole, Firewall, Delay)
 		var arrives <-chan time.Time
 		if !p.blackhole() {
 			s := schedule{random: n.set.random(n.set.streams.Add(1))}

@@ -520,3 +520,21 @@ func TestNoAllocations(t *testing.T) {
 		t.Errorf("%v allocations", n)
 	}
 }
+
+func TestFirewallDependsOnWhoConnects(t *testing.T) {
+	for _, test := range []struct {
+		fault, self, peer string
+		blocked           bool
+	}{
+		{"link n1 n2 firewall", "n1", "n2", true},
+		{"link n1 n2 firewall", "n2", "n1", false},
+		{"links n1 n2 firewall", "n2", "n1", true},
+		{"link clients n2 firewall", "n2", Clients, true},
+		{"link n2 clients firewall", "n2", Clients, false},
+	} {
+		f, err := Parse(test.fault)
+		if out, in := f.directions(test.self, &peer{name: test.peer}); err != nil || out != test.blocked || in != test.blocked {
+			t.Errorf("%+v: got %v, %v, %v", test, out, in, err)
+		}
+	}
+}

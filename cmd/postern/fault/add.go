@@ -64,7 +64,8 @@ The remaining faults require a cluster that was started with postern cluster up:
 
   link FROM TO        what FROM sends to TO; links FROM TO are both directions:
                       cut | blackhole | reset [PERCENT] | delay TIME [JITTER] | loss PERCENT | duplicate PERCENT |
-                      reorder PERCENT | corrupt PERCENT | rate SIZE
+                      reorder PERCENT | corrupt PERCENT | rate SIZE |
+                      firewall, which drops only the connections that FROM opens to TO
   disk WHO            slow TIME | hang | full | read-error [PERCENT] | torn [PERCENT] | lost [PERCENT] | flip [PERCENT]
   process WHO         kill | pause | loop TIME | memory SIZE
   clock WHO           jump +TIME or -TIME | rate FACTOR
