@@ -4,13 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/controlplane/api/rpc"
@@ -19,7 +17,6 @@ import (
 	"github.com/posternhq/postern/controlplane/publish"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/apigateway"
-	"github.com/posternhq/postern/internal/channel"
 	"github.com/posternhq/postern/internal/pki"
 	"github.com/posternhq/postern/internal/sched"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -57,20 +54,6 @@ func (m membership) lockChanges(ctx context.Context) (unlock func(), err error) 
 	}
 }
 
-func (m membership) AddPeer(ctx context.Context, id, address string, nonvoter bool) error {
-	unlock, err := m.lockChanges(ctx)
-	if err != nil {
-		return err
-	}
-	defer unlock()
-	if !nonvoter && m.IsLeader() {
-		if err := m.objects.PrepareAddition(ctx, id); err != nil {
-			return err
-		}
-	}
-	return clusterErrorToStatus(m.Node.AddPeer(ctx, id, address, nonvoter))
-}
-
 func (m membership) RemovePeer(ctx context.Context, id string, force bool) error {
 	unlock, err := m.lockChanges(ctx)
 	if err != nil {
@@ -94,6 +77,14 @@ func (m membership) removePredecessor(ctx context.Context, id, instance string) 
 }
 
 func (m membership) removePeerLocked(ctx context.Context, id string, force bool) error {
+	if err := m.prepareLossOfVote(ctx, id, force); err != nil {
+		return err
+	}
+	return clusterErrorToStatus(m.Node.RemovePeer(ctx, id))
+}
+
+// prepareLossOfVote makes sure that the other voters can do without a node that is removed or becomes a non-voter.
+func (m membership) prepareLossOfVote(ctx context.Context, id string, force bool) error {
 	if !m.IsLeader() {
 		return rpc.ErrNotLeader
 	}
@@ -111,7 +102,7 @@ func (m membership) removePeerLocked(ctx context.Context, id string, force bool)
 	if err := m.objects.PrepareRemoval(ctx, id); err != nil && (!force || ctx.Err() != nil) {
 		return err
 	}
-	return clusterErrorToStatus(m.Node.RemovePeer(ctx, id))
+	return nil
 }
 
 // checkQuorumAfterRemoval checks that the cluster can still commit writes after the node id is removed. It returns an error
@@ -141,7 +132,7 @@ func checkQuorumAfterRemoval(nodes []*adminv1.Node, id string) error {
 	// The supervisor of a released `postern cluster up` recognizes a refused removal by this code.
 	return apierr.InvalidArgument(apierr.BadRequest(
 		"without node %s, %d of %d voting nodes would work, and writes need %d. Not working: %s. "+
-			"Start or remove those first, or repeat the command with --force",
+			"Start or remove those first, or remove the node with --force",
 		id, working, voters, majority, strings.Join(down, ", ")))
 }
 
@@ -206,26 +197,6 @@ func (p peerServer) ReportPlaces(stream grpc.BidiStreamingServer[clusterv1.Repor
 	}
 }
 
-// Join adds a node to the cluster. It first ensures that the content of S3 objects and functions is
-// replicated to enough nodes for the larger cluster.
-func (p peerServer) Join(ctx context.Context, req *clusterv1.JoinRequest) (*clusterv1.JoinResponse, error) {
-	if p.node.IsLeader() && req.GetRemovePredecessor() {
-		return &clusterv1.JoinResponse{}, p.membership.removePredecessor(ctx, req.GetId(), req.GetInstance())
-	}
-	if !p.node.IsLeader() || !req.GetVoter() {
-		return p.PeerServer.Join(ctx, req)
-	}
-	unlock, err := p.membership.lockChanges(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer unlock()
-	if err := p.PrepareAddition(ctx, cluster.NameOf(req.GetId())); err != nil {
-		return nil, status.Error(codes.Unavailable, apierr.FromGRPC(err).Message)
-	}
-	return p.PeerServer.Join(ctx, req)
-}
-
 func (p peerServer) RecordUsage(ctx context.Context, req *clusterv1.RecordUsageRequest) (*clusterv1.RecordUsageResponse, error) {
 	if !p.node.IsLeader() {
 		return nil, rpc.ErrNotLeader
@@ -238,90 +209,6 @@ func (p peerServer) Ask(ctx context.Context, req *clusterv1.AskRequest) (*cluste
 }
 
 var _ syncv1.EdgeSyncServer = (*publish.Publisher)(nil)
-
-// joinCluster asks running nodes to add this node, until one does. It does nothing if the node is already ready,
-// as when a member restarts.
-func (s *Server) joinCluster(ctx context.Context) error {
-	if len(s.cfg.Join) == 0 {
-		return nil
-	}
-	if s.node.WaitStarted(ctx) != nil {
-		// The node's Run reports why it did not start.
-		return nil
-	}
-	if err := s.checkSameCluster(ctx); err != nil {
-		return err
-	}
-	for {
-		for _, i := range rand.Perm(len(s.cfg.Join)) {
-			if s.node.Ready() == nil {
-				s.joinErr.Store(nil)
-				return nil
-			}
-			address := s.cfg.Join[i]
-			if _, err := s.checkPeerKeysMatch(ctx, address); err != nil {
-				return err
-			}
-			err := s.tryJoin(ctx, address)
-			if err == nil || ctx.Err() != nil {
-				s.joinErr.Store(nil)
-				return nil
-			}
-			if errors.Is(err, cluster.ErrRemoved) {
-				return err
-			}
-			err = fmt.Errorf("join by %s: %s", address, status.Convert(err).Message())
-			if channel.Permanent(err) {
-				return err
-			}
-			// Log each cause only once, because this loop repeats until there is a leader.
-			if old := s.joinErr.Swap(&err); old == nil || (*old).Error() != err.Error() {
-				s.cfg.Logger.Warn("could not join the cluster yet; retrying", "component", "cluster", "node", s.cfg.ID, "error", err)
-			}
-		}
-		if !sched.Sleep(ctx, 500*time.Millisecond) {
-			return nil
-		}
-	}
-}
-
-// removalCheckInterval is how often a node without a leader asks whether it was removed.
-const removalCheckInterval = time.Second
-
-// joinAndWatchForRemoval joins the cluster, and then keeps checking that this node is still a member. If the node has been
-// removed, it returns an error, which stops the node.
-func (s *Server) joinAndWatchForRemoval(ctx context.Context) error {
-	if err := s.joinCluster(ctx); err != nil {
-		return err
-	}
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(removalCheckInterval):
-		}
-		if err := s.node.CheckNotRemoved(ctx); err != nil {
-			return err
-		}
-	}
-}
-
-func (s *Server) tryJoin(ctx context.Context, address string) error {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	return s.node.RequestJoin(ctx, address)
-}
-
-// checkSameCluster returns an error if this node's data belongs to a different cluster than the one it is to
-// join. Such a node would report itself ready, and never join.
-func (s *Server) checkSameCluster(ctx context.Context) error {
-	for _, address := range s.cfg.Join {
-		if err := s.node.CheckSameCluster(ctx, address); errors.Is(err, cluster.ErrRefused) {
-			return fmt.Errorf("join by %s: %w", address, err)
-		}
-	}
-	return nil
-}
 
 // checkPeerKeysMatch returns an error if the node at an address has a different CA or a different sealing key. With
 // different CAs, the nodes cannot trust each other. With different sealing keys, neither can use the access

@@ -119,6 +119,7 @@ func New(cfg Config) (*Server, error) {
 		Stream:           newRaftStream(s.splitter.Listener(alpnRaft), cfg),
 		Bootstrap:        cfg.Bootstrap,
 		Join:             cfg.Join,
+		FetchContent:     func(ctx context.Context) error { return s.objects.FetchAll(ctx) },
 		PeerConn:         s.peers.Conn,
 		Logger:           cfg.Logger.With("component", "cluster", "node", cfg.ID),
 		Registerer:       cfg.Registerer,

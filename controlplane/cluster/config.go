@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -71,6 +72,9 @@ type Config struct {
 	// Join lists addresses of nodes that can add this node. If Bootstrap is set too, a node without data first finds
 	// out whether the cluster already exists.
 	Join []string
+	// FetchContent, if it is not nil, copies the data that is stored outside the log. A joining node calls it before it
+	// asks for its vote.
+	FetchContent func(context.Context) error
 	// Keyring decrypts the records that are stored encrypted. If it is nil, readers get those records still
 	// encrypted.
 	Keyring state.Keyring

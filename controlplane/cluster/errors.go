@@ -51,7 +51,7 @@ func translateRaftError(err error) error {
 		return nil
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress), errors.Is(err, raft.ErrEnqueueTimeout):
 		return ErrNotLeader
-	case errors.Is(err, ErrDisk):
+	case errors.Is(err, ErrDisk), errors.Is(err, ErrNoMember):
 		return err
 	case errors.Is(err, raft.ErrLeadershipLost):
 		return ErrLostLeadership

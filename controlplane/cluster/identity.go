@@ -30,6 +30,8 @@ type nodeIdentity struct {
 	Removed bool `json:"removed,omitempty"`
 	// Founder is set if the node began as an initial voter, and did not join.
 	Founder bool `json:"founder,omitempty"`
+	// Suffrage is set when the node asks to join, or when an operator adds it.
+	Suffrage suffrage `json:"suffrage,omitempty"`
 	// Diverged describes how the node's state differed from the majority's. The data must not be used again.
 	Diverged string `json:"diverged,omitempty"`
 	// Peers maps the raft ID of each other member to the instance that this node first saw with that ID.
@@ -66,6 +68,8 @@ type identityFile struct {
 	path string
 	// currentID holds ID. Readers must not wait for mu, which is locked while the file is written.
 	currentID atomic.Pointer[string]
+	// wantsVote is true if Suffrage is suffrageVoter. Its readers must not wait for mu either.
+	wantsVote atomic.Bool
 
 	mu     sync.Mutex
 	closed bool
@@ -90,6 +94,7 @@ func openIdentity(dir, id string, random io.Reader) (*identityFile, error) {
 		return nil, err
 	}
 	f.currentID.Store(new(f.ID))
+	f.wantsVote.Store(f.Suffrage == suffrageVoter)
 	return f, checkDirectoryOwner(dir, f.ID, id)
 }
 
@@ -138,6 +143,33 @@ func (f *identityFile) setDiverged(finding string) error {
 	defer f.mu.Unlock()
 	f.Diverged = finding
 	return f.write()
+}
+
+func (f *identityFile) setSuffrage(s suffrage) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.setSuffrageLocked(s)
+}
+
+// setDefaultSuffrage records that the node is meant to vote, unless an operator has decided otherwise.
+func (f *identityFile) setDefaultSuffrage() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.Suffrage != "" {
+		return nil
+	}
+	return f.setSuffrageLocked(suffrageVoter)
+}
+
+func (f *identityFile) setSuffrageLocked(s suffrage) error {
+	old := f.Suffrage
+	f.Suffrage = s
+	if err := f.write(); err != nil {
+		f.Suffrage = old
+		return err
+	}
+	f.wantsVote.Store(s == suffrageVoter)
+	return nil
 }
 
 func (f *identityFile) isFounder() bool {

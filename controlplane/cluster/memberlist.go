@@ -30,6 +30,11 @@ func (l memberList) address(id string) string {
 // contains reports whether a member has the raft ID.
 func (l memberList) contains(id string) bool { return l.address(id) != "" }
 
+// isVoter reports whether a voter has the raft ID.
+func (l memberList) isVoter(id string) bool {
+	return slices.ContainsFunc(l, func(s raft.Server) bool { return string(s.ID) == id && s.Suffrage == raft.Voter })
+}
+
 // named returns the member that has a name.
 func (l memberList) named(name string) (member raft.Server, found bool) {
 	i := slices.Index(l.names(), name)

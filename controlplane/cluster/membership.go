@@ -1,20 +1,13 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
-	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 )
 
 // Peer is a cluster member as seen by this node.
@@ -72,103 +65,6 @@ func (n *Node) Peers(context.Context) ([]Peer, error) {
 	return peers, nil
 }
 
-// AddPeer adds a member, or changes the address or the voting status of an existing member. It must be
-// called on the leader.
-func (n *Node) AddPeer(ctx context.Context, name, address string, nonvoter bool) error {
-	if name == "" || address == "" {
-		return errors.New("a peer must have an id and an address")
-	}
-	r := n.raft.Load()
-	if !n.IsLeader() {
-		return ErrNotLeader
-	}
-	// Check that the new node responds at its address before adding it. An unreachable voter still counts
-	// toward the size of the majority, so adding one would immediately stop a single-node cluster. The same
-	// happens if a different node responds at the address.
-	found, err := n.checkNewPeer(ctx, name, address)
-	if err != nil {
-		return err
-	}
-	id := found.GetId()
-	// The change may need the node's acknowledgment, so the leader must already know how to reach it.
-	n.admission.recordAdmitted(id, found.GetNode() == nil)
-	n.addresses.set(id, announcement{address: address, replaces: cmp.Or(n.members().address(id), address)})
-	// A node of a release before 1.2.0 may have the raft ID of a former member.
-	if err := n.identity.retainPeers(n.mayBeMember); err != nil {
-		return err
-	}
-	if err := n.addOrUpdateMember(ctx, r, raft.ServerID(id), address, nonvoter); err != nil {
-		return err
-	}
-	return n.recordIntroduction(found)
-}
-
-// checkNewPeer contacts the node at the address and checks that it can be added as a member with the given name. It
-// returns the node's introduction.
-func (n *Node) checkNewPeer(ctx context.Context, name, address string) (*clusterv1.IntroduceResponse, error) {
-	host, _, err := net.SplitHostPort(address)
-	if ip := net.ParseIP(host); err != nil || host == "" || ip != nil && ip.IsUnspecified() {
-		return nil, fmt.Errorf(
-			"%w: other nodes can't reach %s at address %q: it must be HOST:PORT, which the node sets with --advertise",
-			ErrRefused, name, address)
-	}
-	if err := n.gate.probe(address, time.Second); err != nil {
-		return nil, fmt.Errorf("%w: node %s can't be reached at %s: %w", ErrUnreachable, name, address, err)
-	}
-	found, err := n.sendIntroduce(ctx, address)
-	id := found.GetId()
-	switch {
-	case errors.Is(err, ErrOtherCluster), err == nil && !n.mayBeInSameCluster(found):
-		return nil, fmt.Errorf(
-			"%w: node %s has the data of another cluster, with %s. Stop it, delete its directory (nodes/%s in its --data), and start it with --join",
-			ErrRefused, NameOf(id), strings.Join(namesOf(found.GetMembers()), ", "), NameOf(id))
-	case status.Code(err) == codes.FailedPrecondition:
-		return nil, fmt.Errorf("%w by node %s: %s", ErrRefused, name, status.Convert(err).Message())
-	case err != nil:
-		return nil, fmt.Errorf("%w: node %s doesn't answer at %s: %w", ErrUnreachable, name, address, err)
-	case NameOf(id) != name:
-		return nil, fmt.Errorf("%w: the node at %s is %s, not %s", ErrRefused, address, NameOf(id), name)
-	case CheckName(id, n.members().ids()) != nil, n.hasOtherInstance(id, found.GetInstance()):
-		return nil, fmt.Errorf("%w: %w", ErrRefused, nameTakenError(name))
-	}
-	return found, nil
-}
-
-// RequestJoin asks the node at an address to have this node added as a voter. Call WaitStarted first. The error wraps
-// ErrRemoved if another node has replaced this one.
-func (n *Node) RequestJoin(ctx context.Context, address string) error {
-	found, err := n.sendIntroduce(ctx, address)
-	if err != nil {
-		return err
-	}
-	// A leader of a release before 1.2.0 compares only raft IDs, and would add a second member of this name.
-	if err := CheckName(n.RaftID(), found.GetMembers()); err != nil {
-		// If this node has data, the member is its successor.
-		return cmp.Or(n.CheckNotRemoved(ctx), err)
-	}
-	conn, err := n.cfg.PeerConn(address)
-	if err != nil {
-		return err
-	}
-	_, err = clusterv1.NewPeerClient(conn).Join(ctx, &clusterv1.JoinRequest{
-		Id:       n.RaftID(),
-		Address:  n.cfg.Address,
-		Voter:    true,
-		Instance: n.InstanceID(),
-	})
-	return err
-}
-
-// mayBeInSameCluster reports whether a responding node can belong to the same cluster as this node. That is the case
-// if either node has no data yet or knows the other.
-func (n *Node) mayBeInSameCluster(found *clusterv1.IntroduceResponse) bool {
-	own := n.members().names()
-	return len(own) == 0 ||
-		len(found.GetMembers()) == 0 ||
-		slices.Contains(own, NameOf(found.GetId())) ||
-		slices.Contains(namesOf(found.GetMembers()), n.cfg.ID)
-}
-
 // MemberAddresses returns the addresses in the newest membership that this node knows.
 func (n *Node) MemberAddresses() (addresses []string) {
 	for _, s := range n.members() {
@@ -191,37 +87,7 @@ func (n *Node) WaitStarted(ctx context.Context) error {
 	return nil
 }
 
-// CheckSameCluster returns an error that wraps ErrRefused if the node at an address belongs to a different
-// cluster. Two nodes with data from different clusters cannot join.
-func (n *Node) CheckSameCluster(ctx context.Context, address string) error {
-	if err := n.WaitStarted(ctx); err != nil {
-		return err
-	}
-	// If the nodes know each other's IDs, one of them has probably been restored. The restored node must not stop
-	// because the other is in its list of addresses, so both keep running and refuse each other.
-	found, err := n.sendIntroduce(ctx, address)
-	if found != nil && !n.mayBeInSameCluster(found) {
-		return fmt.Errorf("%w: this node has the data of another cluster, with %s. To join that of %s, delete the directory %s first",
-			ErrRefused, strings.Join(n.members().names(), ", "), NameOf(found.GetId()), n.cfg.Dir)
-	}
-	return err
-}
-
-func (n *Node) addOrUpdateMember(ctx context.Context, r *raft.Raft, id raft.ServerID, address string, nonvoter bool) error {
-	change := r.AddVoter
-	if nonvoter {
-		change = r.AddNonvoter
-	}
-	return n.commitMembershipChange(ctx, func(timeout time.Duration) raft.Future {
-		return change(id, raft.ServerAddress(address), 0, timeout)
-	})
-}
-
 // RemovePeer removes a member. It must be called on the leader. A node with a new data directory may then reuse the name.
-//
-// To remove itself, the leader transfers the leadership and returns ErrNotLeader, so that the caller repeats the request
-// on the next leader. If a leader appended its own removal and then lost its office, it would have the longest log but
-// never campaign, which can prevent every election.
 func (n *Node) RemovePeer(ctx context.Context, name string) error {
 	r := n.raft.Load()
 	if !n.IsLeader() {
@@ -232,23 +98,31 @@ func (n *Node) RemovePeer(ctx context.Context, name string) error {
 	switch {
 	case !found:
 		return fmt.Errorf("node %s is %w, which has %s", name, ErrNoMember, strings.Join(members.names(), ", "))
-	case n.isSelf(member.ID) && n.isOnlyVoter():
-		return fmt.Errorf("%w: node %s is the only voter", ErrRefused, name)
 	case n.isSelf(member.ID):
-		if err := n.TransferLeader(ctx, ""); err != nil {
-			return err
-		}
-		n.waitForLeader(ctx, n.cfg.ElectionTimeout)
-		return ErrNotLeader
+		return n.deferToNextLeader(ctx)
 	}
-	return n.commitMembershipChange(ctx, func(timeout time.Duration) raft.Future {
-		return r.RemoveServer(member.ID, 0, timeout)
+	return n.commitMembershipChange(ctx, func(timeout time.Duration) error {
+		return r.RemoveServer(member.ID, 0, timeout).Error()
 	})
+}
+
+// deferToNextLeader handles a request that would take the leader's own vote. It transfers the leadership and returns
+// ErrNotLeader, so that the caller repeats the request on the next leader. If a leader appended such a change and then
+// lost its office, it would have the longest log but never campaign, which can prevent every election.
+func (n *Node) deferToNextLeader(ctx context.Context) error {
+	if n.isOnlyVoter() {
+		return fmt.Errorf("%w: node %s is the only voter", ErrRefused, n.cfg.ID)
+	}
+	if err := n.TransferLeader(ctx, ""); err != nil {
+		return err
+	}
+	n.waitForLeader(ctx, n.cfg.ElectionTimeout)
+	return ErrNotLeader
 }
 
 // commitMembershipChange waits for a membership change to be committed. After an error
 // that wraps ErrUnknownOutcome it may still be committed.
-func (n *Node) commitMembershipChange(ctx context.Context, change func(timeout time.Duration) raft.Future) error {
+func (n *Node) commitMembershipChange(ctx context.Context, change func(timeout time.Duration) error) error {
 	if err := n.disk.err(); err != nil {
 		return err
 	}
@@ -267,7 +141,15 @@ func (n *Node) commitMembershipChange(ctx context.Context, change func(timeout t
 		}
 		giveUp(ErrLostLeadership)
 	}()
-	err := translateRaftError(n.futures.await(ctx.Done(), func() error { return change(5 * n.cfg.ElectionTimeout).Error() }))
+	err := translateRaftError(n.futures.await(ctx.Done(), func() error {
+		select {
+		case n.membershipSem <- struct{}{}:
+			defer func() { <-n.membershipSem }()
+			return change(5 * n.cfg.ElectionTimeout)
+		case <-ctx.Done():
+			return raft.ErrEnqueueTimeout
+		}
+	}))
 	if err != nil && errors.Is(context.Cause(ctx), ErrLostLeadership) {
 		return ErrLostLeadership
 	}

@@ -72,6 +72,10 @@ type Node struct {
 	disputed chan struct{}
 	// discoveryErr holds the reason why discoverCluster is waiting.
 	discoveryErr atomic.Pointer[error]
+	// promotionErr holds the reason why this node's last request for a vote failed.
+	promotionErr atomic.Pointer[error]
+	// membershipSem is a semaphore of capacity 1, which is held while raft works on a membership change.
+	membershipSem chan struct{}
 	// metRestoredPeer is true if this node had no data, and found that another initial voter was restored from a backup.
 	metRestoredPeer atomic.Bool
 	// stopExpected is true once ExpectStop has announced a shutdown. Raft's errors are then logged at debug
@@ -125,6 +129,7 @@ func New(cfg Config) (*Node, error) {
 		failed:     make(chan error, 1),
 		stopped:    make(chan struct{}),
 	}
+	n.membershipSem = make(chan struct{}, 1)
 	n.admission = newAdmission(id, clusterID, n.hasLog, n.members, cfg.Logger)
 	n.gate = newGatedStreamLayer(cfg.Stream, n.admission, cfg.Address)
 	n.fsm = &guardedFSM{FSM: fsm.New(n.store, n.onConfigurationCommitted), fail: n.failed, store: n.store}
@@ -220,6 +225,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 		Logger:          logger,
 	}), n.isReplicatingTo, n.stateAndTerm, n.lastIndex)
 	t.preempt = n.cfg.Preempt
+	t.holdBack = n.holdBackDemotion
 	changes := make(chan bool, 16)
 	rc := n.cfg.raftConfig(logger)
 	rc.LocalID = raft.ServerID(n.RaftID())
@@ -254,6 +260,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 			inbox{raft: r, log: bounded, to: t.requests}.run(ctx, t.NetworkTransport.Consumer())
 		},
 		n.runDivergenceCheckLoop,
+		n.runPromotionLoop,
 	}
 	atEnd := func() { n.maybeSnapshotOnShutdown(r, bounded) }
 	return n.runUntilShutdown(ctx, r, t, log, changes, atEnd, others)
@@ -374,8 +381,8 @@ func (n *Node) Leader() (id, address string) {
 // calling IsLeader or Leader.
 func (n *Node) LeadershipChanged() <-chan struct{} { return n.leadership.Load().changed }
 
-// Ready returns nil if this node knows a leader and has caught up with the
-// cluster. Otherwise the error says why it is not ready.
+// Ready returns nil if this node knows a leader, has caught up with the cluster, and votes if it is
+// meant to. Otherwise the error says why it is not ready.
 func (n *Node) Ready() error {
 	switch id, _ := n.Leader(); {
 	case n.raft.Load() == nil:
@@ -389,7 +396,7 @@ func (n *Node) Ready() error {
 	case !n.caughtUp.Load():
 		return fmt.Errorf("catching up, at index %d", n.store.View().Index())
 	}
-	return nil
+	return n.missingVoteError()
 }
 
 // runCatchUpLoop performs a linearizable read at the start, and again after each

@@ -47,7 +47,7 @@ func (s *PeerServer) Settle(ctx context.Context, _ *clusterv1.SettleRequest) (*c
 	return &clusterv1.SettleResponse{Index: result.Index}, nil
 }
 
-// Join adds a node that has no data yet. If this node doesn't lead, it asks the
+// Join adds a node, or promotes a member that has caught up. If this node doesn't lead, it asks the
 // leader. The error is UNAVAILABLE if a later attempt may succeed.
 func (s *PeerServer) Join(ctx context.Context, req *clusterv1.JoinRequest) (*clusterv1.JoinResponse, error) {
 	if !s.node.IsLeader() {
@@ -56,7 +56,7 @@ func (s *PeerServer) Join(ctx context.Context, req *clusterv1.JoinRequest) (*clu
 	if err := s.checkInstance(req.GetId(), req.GetInstance()); err != nil {
 		return nil, err
 	}
-	switch err := s.node.AddPeer(ctx, NameOf(req.GetId()), req.GetAddress(), !req.GetVoter()); {
+	switch err := s.node.handleJoin(ctx, req); {
 	case errors.Is(err, ErrRefused):
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	case err != nil:
@@ -91,11 +91,17 @@ func (s *PeerServer) Introduce(ctx context.Context, req *clusterv1.IntroduceRequ
 		}
 	}
 	response := &clusterv1.IntroduceResponse{
-		Id:       n.RaftID(),
-		Instance: n.identity.instanceID(),
-		Address:  n.cfg.Address,
-		Members:  n.members().ids(),
-		Node:     n.admission.describe(),
+		Id:        n.RaftID(),
+		Instance:  n.identity.instanceID(),
+		Address:   n.cfg.Address,
+		Members:   n.members().ids(),
+		Node:      n.admission.describe(),
+		WantsVote: n.identity.wantsVote.Load(),
+	}
+	if n.awaitsVote() {
+		if err := n.DiskError(); err != nil {
+			response.DiskProblem = err.Error()
+		}
 	}
 	if req.GetNode() != nil {
 		if err := n.admission.check(req.GetNode()); err != nil {

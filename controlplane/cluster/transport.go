@@ -31,6 +31,8 @@ type transport struct {
 	lastIndex func() uint64
 	// preempt is Config.Preempt.
 	preempt func()
+	// holdBack is Node.holdBackDemotion, or nil.
+	holdBack func(raft.ServerID, raft.ServerAddress, *raft.AppendEntriesRequest) error
 	// requests carries the requests that the inbox has checked.
 	requests chan raft.RPC
 
@@ -136,6 +138,11 @@ func (t *transport) AppendEntries(
 			return errNotReplicating
 		}
 		limitEntriesSize(req)
+		if t.holdBack != nil {
+			if err := t.holdBack(id, to, req); err != nil {
+				return err
+			}
+		}
 		limitCommitIndex(req)
 	}
 	sent := time.Now()

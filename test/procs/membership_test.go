@@ -140,6 +140,60 @@ func TestMembershipThroughFollower(t *testing.T) {
 	command(0, "removed", "peers", "remove", dead.ID)
 }
 
+// TestNonvoter checks that --nonvoter outlasts a restart with --join, and that a node votes as soon as it is ready or
+// `admin peers add` has returned.
+func TestNonvoter(t *testing.T) {
+	c := start(t, clusters.Config{Nodes: 1})
+	first := c.Nodes[0]
+	second, err := c.Joining("n2")
+	if err != nil {
+		t.Fatal(err)
+	}
+	startSecond := func() {
+		t.Helper()
+		if err := clusters.StartAll(within(t, patience), second); err != nil {
+			t.Fatal(err)
+		}
+	}
+	add := func(exit int, node *processes.Process, flags ...string) {
+		t.Helper()
+		args := append([]string{"admin", "peers", "add", node.ID, node.GRPC}, flags...)
+		if r, err := c.Command(within(t, patience), args...); err != nil || r.Exit != exit {
+			t.Fatalf("%v: %+v, %v; want exit code %d", args, r, err, exit)
+		}
+	}
+	checkNonvoters := func(leader *processes.Process, want ...string) {
+		t.Helper()
+		status, err := leader.ClusterStatus(t.Context())
+		var got []string
+		for _, n := range status.GetNodes() {
+			if n.GetRole() == "nonvoter" {
+				got = append(got, n.GetId())
+			}
+		}
+		if err != nil || !slices.Equal(got, want) {
+			t.Fatalf("the non-voters are %v, %v; want %v", got, err, want)
+		}
+	}
+	startSecond()
+	checkNonvoters(first)
+
+	add(0, second, "--nonvoter")
+	checkNonvoters(first, second.ID)
+	if err := second.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	startSecond()
+	// The only voter keeps its vote.
+	add(1, first, "--nonvoter")
+	checkNonvoters(first, second.ID)
+
+	add(0, second)
+	checkNonvoters(first)
+	add(0, first, "--nonvoter")
+	checkNonvoters(second, first.ID)
+}
+
 func remove(t *testing.T, c *clusters.Cluster, id string) {
 	t.Helper()
 	eventually(t, "admin peers remove "+id, func() error {

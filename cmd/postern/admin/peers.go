@@ -38,7 +38,10 @@ type peersAddCmd struct {
 	Nonvoter bool   `help:"The node replicates the state and serves clients, but does not vote."`
 }
 
-func (peersAddCmd) Help() string { return "Example:\n  postern admin peers add n4 10.0.0.14:4781" }
+func (peersAddCmd) Help() string {
+	return "The command returns when the node has caught up and votes. For a member, it changes whether the node votes.\n\n" +
+		"Example:\n  postern admin peers add n4 10.0.0.14:4781"
+}
 
 func (c *peersAddCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if _, err := cli.Call(ctx, &c.Client, adminv1.AdminClient.AddPeer, &adminv1.AddPeerRequest{

@@ -155,7 +155,7 @@ func (w *world) checkFinalState() {
 	}
 }
 
-// readAllMembers returns each member's View, or nil unless all members are ready and have the same version.
+// readAllMembers returns each member's View, or nil unless all members are ready, have their votes and have the same version.
 func (w *world) readAllMembers() map[*machine]*state.View {
 	leader := w.leader()
 	if leader == nil {
@@ -167,8 +167,11 @@ func (w *world) readAllMembers() map[*machine]*state.View {
 	}
 	views := map[*machine]*state.View{}
 	for _, m := range w.current() {
-		if !slices.Contains(leader.process.voters(), m.raftID()) {
+		if !leader.process.hasMember(m) {
 			continue
+		}
+		if !m.demoted && !leader.process.IsVoter(m.id) {
+			return nil
 		}
 		views[m] = m.process.StaleView()
 		if !m.process.isRunning() || m.process.Ready() != nil || views[m].Index() != newest.Index() {

@@ -8,7 +8,7 @@
 //   - Reads and writes are linearizable (guarantee 2).
 //   - Nodes have equal states at equal versions (guarantee 12).
 //   - Once a majority can communicate, a write succeeds within 20 heartbeat timeouts (guarantee 16). After the last
-//     fault, every member catches up.
+//     fault, every member catches up, and votes unless it was made a non-voter.
 //   - A node exits only if it is stopped or removed, and leaves no goroutine behind.
 //   - Raft's invariants hold at each write and message: a data directory votes once in a term, a term has one leader,
 //     terms never fall, logs match, and a leader has all committed entries.

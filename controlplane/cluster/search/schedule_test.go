@@ -132,6 +132,12 @@ func generate(seed uint64) schedule {
 		if k == removal && seed%4 < 2 && number%2 == 0 {
 			s.steps[number].kind = replacement
 		}
+		if (seed%5 == 0 || seed%5 == 4) && number%8 == 2 {
+			s.steps[number].kind = interruptedJoin
+		}
+		if seed%5 == 4 && number%8 == 5 {
+			s.steps[number].kind = suffrageChange
+		}
 	}
 	return s
 }

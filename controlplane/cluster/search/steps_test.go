@@ -21,6 +21,9 @@ var (
 	removal = &kind{"remove FIRST", (*action).removeNode}
 	// replacement takes the place of half of the removals in some seeds.
 	replacement = &kind{"replace FIRST under its name; the old node may return after LENGTH", (*action).replaceNode}
+	// interruptedJoin and suffrageChange take the place of other steps in some seeds.
+	interruptedJoin = &kind{"add a node, and interrupt its join for LENGTH", (*action).interruptJoin}
+	suffrageChange  = &kind{"make FIRST a non-voter, or a voter if it is none", (*action).changeSuffrage}
 )
 
 var operations = []*kind{
@@ -136,9 +139,7 @@ func (a *action) addNode() {
 		id = old.id
 		address = pick(a.choices, address, old.address)
 	}
-	m := a.newMachine(id, address)
-	m.joining.Store(true)
-	a.start(m)
+	a.startJoining(id, address)
 }
 
 // chooseRemoved returns a removed machine of the current cluster whose ID and address are free, or nil.
@@ -187,9 +188,7 @@ func (a *action) replaceNode() {
 	if !old.retired.Load() {
 		return
 	}
-	m := a.newMachine(old.id, pick(a.choices, old.address, a.newAddress()))
-	m.joining.Store(true)
-	a.start(m)
+	a.startJoining(old.id, pick(a.choices, old.address, a.newAddress()))
 }
 
 func (a *action) breakLink(fault linkFault) {

@@ -28,6 +28,8 @@ type machine struct {
 	bootstrap []cluster.Server
 	// joining is true while the node asks the other nodes to add it.
 	joining atomic.Bool
+	// demoted is true once an operator has tried to make the node a non-voter.
+	demoted bool
 	// retired is true once the node's removal is confirmed.
 	retired atomic.Bool
 	process *process

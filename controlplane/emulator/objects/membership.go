@@ -49,12 +49,33 @@ func (o *Objects) HoldContent(ctx context.Context, req *clusterv1.HoldContentReq
 	return response, ctx.Err()
 }
 
+// FetchAll fetches the content files that this node lacks. A file that it cannot get is no error, because the file may
+// be lost on all nodes. PreparePromotion decides whether the node needs that file.
+func (o *Objects) FetchAll(ctx context.Context) error {
+	v, err := o.cfg.View(ctx)
+	if err != nil {
+		return err
+	}
+	o.hold(ctx, referenced(v))
+	return ctx.Err()
+}
+
 // PrepareAddition replicates the content files before the node id becomes a Raft voter. It returns nil once
 // every file would survive the loss of any minority of the new set of voters. The leader calls it, for one
 // membership change at a time.
 func (o *Objects) PrepareAddition(ctx context.Context, id string) error {
+	return o.prepareVoter(ctx, id, false)
+}
+
+// PreparePromotion is like PrepareAddition. If the node id is a member, it must also have the voters' content files.
+func (o *Objects) PreparePromotion(ctx context.Context, id string) error {
+	return o.prepareVoter(ctx, id, true)
+}
+
+func (o *Objects) prepareVoter(ctx context.Context, id string, needsContent bool) error {
 	members := o.cfg.Members(ctx)
-	if slices.ContainsFunc(members, func(m Member) bool { return m.ID == id && m.Voter }) {
+	at := slices.IndexFunc(members, func(m Member) bool { return m.ID == id })
+	if at >= 0 && members[at].Voter {
 		return nil
 	}
 	voters := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return !m.Voter })
@@ -68,6 +89,17 @@ func (o *Objects) PrepareAddition(ctx context.Context, id string) error {
 	// Ignore content that no reachable node has, because adding a node cannot make it less available.
 	if short := c.short(func(d digest) bool { return c.copies[d] > 0 }); short != "" {
 		return apierr.BadRequest("node %s can't be added yet: %s. Start or remove the nodes that do not work", id, short)
+	}
+	if at < 0 || !needsContent {
+		return nil
+	}
+	missing, err := c.hold(ctx, members[at], c.content)
+	if err != nil {
+		return err
+	}
+	if lacking := owners(c.view, func(d digest) bool { return missing[d] && c.copies[d] > 0 }); len(lacking) > 0 {
+		return apierr.BadRequest("node %s could not copy the content of %s. Check its disk and its links to the other nodes",
+			id, lacking[0])
 	}
 	return nil
 }
@@ -102,7 +134,7 @@ func (o *Objects) PrepareRemoval(ctx context.Context, id string) error {
 	}
 	if short := c.short(func(d digest) bool { return !lost[d] }); short != "" {
 		return apierr.BadRequest("without node %s, %s. Start the nodes that are down, so that the content can be copied, "+
-			"or repeat the command with --force, which may lose it", id, short)
+			"or remove the node with --force, which may lose it", id, short)
 	}
 	return nil
 }

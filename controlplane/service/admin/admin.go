@@ -40,6 +40,8 @@ import (
 type Membership interface {
 	Peers(ctx context.Context) ([]*adminv1.Node, error)
 	AddPeer(ctx context.Context, id, address string, nonvoter bool) error
+	// WaitForVote waits until a node that was added as a voter has caught up and votes.
+	WaitForVote(ctx context.Context, id string) error
 	// RemovePeer removes a node. Unless force is set, it refuses if the cluster would lose its majority.
 	RemovePeer(ctx context.Context, id string, force bool) error
 	// TransferLeader hands leadership to the node, or to the most up-to-date one if id is empty.
@@ -399,6 +401,11 @@ func (a *server) AddPeer(ctx context.Context, req *adminv1.AddPeerRequest) (*adm
 		return nil, err
 	}
 	a.note(ctx)
+	if !req.GetNonvoter() {
+		if err := a.cfg.Membership.WaitForVote(ctx, req.GetId()); err != nil {
+			return nil, err
+		}
+	}
 	return &adminv1.AddPeerResponse{}, nil
 }
 

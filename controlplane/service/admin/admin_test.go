@@ -39,6 +39,7 @@ func (o *oneNode) Certificates(context.Context) ([]*adminv1.HeldCertificates, er
 	return nil, nil
 }
 func (o *oneNode) AddPeer(context.Context, string, string, bool) error { return nil }
+func (o *oneNode) WaitForVote(context.Context, string) error           { return nil }
 func (o *oneNode) RemovePeer(context.Context, string, bool) error      { return nil }
 func (o *oneNode) TransferLeader(context.Context, string) error        { return nil }
 func (o *oneNode) IsLeader() bool                                      { return o.leads }

@@ -1432,7 +1432,8 @@ type JoinRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Id      string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Address string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
-	Voter   bool                   `protobuf:"varint,3,opt,name=voter,proto3" json:"voter,omitempty"`
+	// Asks for a vote. A node sets it once it has caught up; older releases always set it. A voter remains one without it.
+	Voter bool `protobuf:"varint,3,opt,name=voter,proto3" json:"voter,omitempty"`
 	// Instance number of the node's data folder.
 	Instance string `protobuf:"bytes,4,opt,name=instance,proto3" json:"instance,omitempty"`
 	// Set by a node that forwards the request to the leader. Such a request is not forwarded again.
@@ -1552,6 +1553,95 @@ func (*JoinResponse) Descriptor() ([]byte, []int) {
 	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{27}
 }
 
+type SetSuffrageRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The Raft ID of the node that is called.
+	Id            string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Voter         bool   `protobuf:"varint,2,opt,name=voter,proto3" json:"voter,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetSuffrageRequest) Reset() {
+	*x = SetSuffrageRequest{}
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetSuffrageRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetSuffrageRequest) ProtoMessage() {}
+
+func (x *SetSuffrageRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetSuffrageRequest.ProtoReflect.Descriptor instead.
+func (*SetSuffrageRequest) Descriptor() ([]byte, []int) {
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *SetSuffrageRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *SetSuffrageRequest) GetVoter() bool {
+	if x != nil {
+		return x.Voter
+	}
+	return false
+}
+
+type SetSuffrageResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetSuffrageResponse) Reset() {
+	*x = SetSuffrageResponse{}
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetSuffrageResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetSuffrageResponse) ProtoMessage() {}
+
+func (x *SetSuffrageResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetSuffrageResponse.ProtoReflect.Descriptor instead.
+func (*SetSuffrageResponse) Descriptor() ([]byte, []int) {
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{29}
+}
+
 type IntroduceRequest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Id       string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -1566,7 +1656,7 @@ type IntroduceRequest struct {
 
 func (x *IntroduceRequest) Reset() {
 	*x = IntroduceRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[28]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1578,7 +1668,7 @@ func (x *IntroduceRequest) String() string {
 func (*IntroduceRequest) ProtoMessage() {}
 
 func (x *IntroduceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[28]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1591,7 +1681,7 @@ func (x *IntroduceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntroduceRequest.ProtoReflect.Descriptor instead.
 func (*IntroduceRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{28}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *IntroduceRequest) GetId() string {
@@ -1633,14 +1723,18 @@ type IntroduceResponse struct {
 	// The node that responds. Releases before 1.1.0 do not set it.
 	Node *NodeDescription `protobuf:"bytes,5,opt,name=node,proto3" json:"node,omitempty"`
 	// Why the node does not accept the caller as a node of its cluster; empty if it does.
-	Refusal       string `protobuf:"bytes,6,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	Refusal string `protobuf:"bytes,6,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	// The node is meant to vote, and asks for its vote when it has caught up.
+	WantsVote bool `protobuf:"varint,7,opt,name=wants_vote,json=wantsVote,proto3" json:"wants_vote,omitempty"`
+	// Why the disk of a node that waits for its vote accepts no writes; empty if it does.
+	DiskProblem   string `protobuf:"bytes,8,opt,name=disk_problem,json=diskProblem,proto3" json:"disk_problem,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *IntroduceResponse) Reset() {
 	*x = IntroduceResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[29]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1652,7 +1746,7 @@ func (x *IntroduceResponse) String() string {
 func (*IntroduceResponse) ProtoMessage() {}
 
 func (x *IntroduceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[29]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1665,7 +1759,7 @@ func (x *IntroduceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntroduceResponse.ProtoReflect.Descriptor instead.
 func (*IntroduceResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{29}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *IntroduceResponse) GetId() string {
@@ -1710,6 +1804,20 @@ func (x *IntroduceResponse) GetRefusal() string {
 	return ""
 }
 
+func (x *IntroduceResponse) GetWantsVote() bool {
+	if x != nil {
+		return x.WantsVote
+	}
+	return false
+}
+
+func (x *IntroduceResponse) GetDiskProblem() string {
+	if x != nil {
+		return x.DiskProblem
+	}
+	return ""
+}
+
 // ClusterIdentity distinguishes a cluster from all others, including the cluster whose backup it was restored from.
 type ClusterIdentity struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1727,7 +1835,7 @@ type ClusterIdentity struct {
 
 func (x *ClusterIdentity) Reset() {
 	*x = ClusterIdentity{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[30]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1739,7 +1847,7 @@ func (x *ClusterIdentity) String() string {
 func (*ClusterIdentity) ProtoMessage() {}
 
 func (x *ClusterIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[30]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1752,7 +1860,7 @@ func (x *ClusterIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterIdentity.ProtoReflect.Descriptor instead.
 func (*ClusterIdentity) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{30}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ClusterIdentity) GetId() string {
@@ -1799,7 +1907,7 @@ type NodeDescription struct {
 
 func (x *NodeDescription) Reset() {
 	*x = NodeDescription{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[31]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1811,7 +1919,7 @@ func (x *NodeDescription) String() string {
 func (*NodeDescription) ProtoMessage() {}
 
 func (x *NodeDescription) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[31]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1824,7 +1932,7 @@ func (x *NodeDescription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDescription.ProtoReflect.Descriptor instead.
 func (*NodeDescription) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{31}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *NodeDescription) GetId() string {
@@ -1876,7 +1984,7 @@ type Greeting struct {
 
 func (x *Greeting) Reset() {
 	*x = Greeting{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[32]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1888,7 +1996,7 @@ func (x *Greeting) String() string {
 func (*Greeting) ProtoMessage() {}
 
 func (x *Greeting) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[32]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1901,7 +2009,7 @@ func (x *Greeting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Greeting.ProtoReflect.Descriptor instead.
 func (*Greeting) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{32}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Greeting) GetNode() *NodeDescription {
@@ -1936,7 +2044,7 @@ type IdentityEntry struct {
 
 func (x *IdentityEntry) Reset() {
 	*x = IdentityEntry{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[33]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1948,7 +2056,7 @@ func (x *IdentityEntry) String() string {
 func (*IdentityEntry) ProtoMessage() {}
 
 func (x *IdentityEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[33]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1961,7 +2069,7 @@ func (x *IdentityEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentityEntry.ProtoReflect.Descriptor instead.
 func (*IdentityEntry) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{33}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *IdentityEntry) GetCluster() *ClusterIdentity {
@@ -1982,7 +2090,7 @@ type IsMemberRequest struct {
 
 func (x *IsMemberRequest) Reset() {
 	*x = IsMemberRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[34]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1994,7 +2102,7 @@ func (x *IsMemberRequest) String() string {
 func (*IsMemberRequest) ProtoMessage() {}
 
 func (x *IsMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[34]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2007,7 +2115,7 @@ func (x *IsMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IsMemberRequest.ProtoReflect.Descriptor instead.
 func (*IsMemberRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{34}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *IsMemberRequest) GetId() string {
@@ -2033,7 +2141,7 @@ type IsMemberResponse struct {
 
 func (x *IsMemberResponse) Reset() {
 	*x = IsMemberResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[35]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2045,7 +2153,7 @@ func (x *IsMemberResponse) String() string {
 func (*IsMemberResponse) ProtoMessage() {}
 
 func (x *IsMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[35]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2058,7 +2166,7 @@ func (x *IsMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IsMemberResponse.ProtoReflect.Descriptor instead.
 func (*IsMemberResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{35}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *IsMemberResponse) GetMember() bool {
@@ -2078,7 +2186,7 @@ type WitnessRequest struct {
 
 func (x *WitnessRequest) Reset() {
 	*x = WitnessRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[36]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2090,7 +2198,7 @@ func (x *WitnessRequest) String() string {
 func (*WitnessRequest) ProtoMessage() {}
 
 func (x *WitnessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[36]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2103,7 +2211,7 @@ func (x *WitnessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WitnessRequest.ProtoReflect.Descriptor instead.
 func (*WitnessRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{36}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *WitnessRequest) GetLeader() string {
@@ -2128,7 +2236,7 @@ type WitnessResponse struct {
 
 func (x *WitnessResponse) Reset() {
 	*x = WitnessResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[37]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2140,7 +2248,7 @@ func (x *WitnessResponse) String() string {
 func (*WitnessResponse) ProtoMessage() {}
 
 func (x *WitnessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[37]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2153,7 +2261,7 @@ func (x *WitnessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WitnessResponse.ProtoReflect.Descriptor instead.
 func (*WitnessResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{37}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *WitnessResponse) GetGone() bool {
@@ -2200,7 +2308,7 @@ type LinkReport struct {
 
 func (x *LinkReport) Reset() {
 	*x = LinkReport{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[38]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2212,7 +2320,7 @@ func (x *LinkReport) String() string {
 func (*LinkReport) ProtoMessage() {}
 
 func (x *LinkReport) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[38]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2225,7 +2333,7 @@ func (x *LinkReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkReport.ProtoReflect.Descriptor instead.
 func (*LinkReport) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{38}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *LinkReport) GetId() string {
@@ -2265,7 +2373,7 @@ type PingRequest struct {
 
 func (x *PingRequest) Reset() {
 	*x = PingRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[39]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2277,7 +2385,7 @@ func (x *PingRequest) String() string {
 func (*PingRequest) ProtoMessage() {}
 
 func (x *PingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[39]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2290,7 +2398,7 @@ func (x *PingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PingRequest.ProtoReflect.Descriptor instead.
 func (*PingRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{39}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *PingRequest) GetReport() *LinkReport {
@@ -2309,7 +2417,7 @@ type PingResponse struct {
 
 func (x *PingResponse) Reset() {
 	*x = PingResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[40]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2321,7 +2429,7 @@ func (x *PingResponse) String() string {
 func (*PingResponse) ProtoMessage() {}
 
 func (x *PingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[40]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2334,7 +2442,7 @@ func (x *PingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PingResponse.ProtoReflect.Descriptor instead.
 func (*PingResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{40}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *PingResponse) GetReport() *LinkReport {
@@ -2352,7 +2460,7 @@ type ProgressRequest struct {
 
 func (x *ProgressRequest) Reset() {
 	*x = ProgressRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[41]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2364,7 +2472,7 @@ func (x *ProgressRequest) String() string {
 func (*ProgressRequest) ProtoMessage() {}
 
 func (x *ProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[41]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2377,7 +2485,7 @@ func (x *ProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressRequest.ProtoReflect.Descriptor instead.
 func (*ProgressRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{41}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{43}
 }
 
 type ProgressResponse struct {
@@ -2405,7 +2513,7 @@ type ProgressResponse struct {
 
 func (x *ProgressResponse) Reset() {
 	*x = ProgressResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[42]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2417,7 +2525,7 @@ func (x *ProgressResponse) String() string {
 func (*ProgressResponse) ProtoMessage() {}
 
 func (x *ProgressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[42]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2430,7 +2538,7 @@ func (x *ProgressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressResponse.ProtoReflect.Descriptor instead.
 func (*ProgressResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{42}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ProgressResponse) GetApplied() uint64 {
@@ -2512,7 +2620,7 @@ type RecordCallRequest struct {
 
 func (x *RecordCallRequest) Reset() {
 	*x = RecordCallRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[43]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2524,7 +2632,7 @@ func (x *RecordCallRequest) String() string {
 func (*RecordCallRequest) ProtoMessage() {}
 
 func (x *RecordCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[43]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2537,7 +2645,7 @@ func (x *RecordCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordCallRequest.ProtoReflect.Descriptor instead.
 func (*RecordCallRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{43}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *RecordCallRequest) GetCall() *v12.ObservedCall {
@@ -2555,7 +2663,7 @@ type RecordCallResponse struct {
 
 func (x *RecordCallResponse) Reset() {
 	*x = RecordCallResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[44]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2567,7 +2675,7 @@ func (x *RecordCallResponse) String() string {
 func (*RecordCallResponse) ProtoMessage() {}
 
 func (x *RecordCallResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[44]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2580,7 +2688,7 @@ func (x *RecordCallResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordCallResponse.ProtoReflect.Descriptor instead.
 func (*RecordCallResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{44}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{46}
 }
 
 var File_postern_cluster_v1_cluster_proto protoreflect.FileDescriptor
@@ -2683,19 +2791,26 @@ const file_postern_cluster_v1_cluster_proto_rawDesc = "" +
 	"\binstance\x18\x04 \x01(\tR\binstance\x12\x1c\n" +
 	"\tforwarded\x18\x05 \x01(\bR\tforwarded\x12.\n" +
 	"\x12remove_predecessor\x18\xd2\x01 \x01(\bR\x11removePredecessor\"\x0e\n" +
-	"\fJoinResponse\"\x91\x01\n" +
+	"\fJoinResponse\":\n" +
+	"\x12SetSuffrageRequest\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
+	"\x05voter\x18\x02 \x01(\bR\x05voter\"\x15\n" +
+	"\x13SetSuffrageResponse\"\x91\x01\n" +
 	"\x10IntroduceRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x12\x18\n" +
 	"\aaddress\x18\x03 \x01(\tR\aaddress\x127\n" +
-	"\x04node\x18\x04 \x01(\v2#.postern.cluster.v1.NodeDescriptionR\x04node\"\xc6\x01\n" +
+	"\x04node\x18\x04 \x01(\v2#.postern.cluster.v1.NodeDescriptionR\x04node\"\x88\x02\n" +
 	"\x11IntroduceResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x12\x18\n" +
 	"\aaddress\x18\x03 \x01(\tR\aaddress\x12\x18\n" +
 	"\amembers\x18\x04 \x03(\tR\amembers\x127\n" +
 	"\x04node\x18\x05 \x01(\v2#.postern.cluster.v1.NodeDescriptionR\x04node\x12\x18\n" +
-	"\arefusal\x18\x06 \x01(\tR\arefusal\"\x8e\x01\n" +
+	"\arefusal\x18\x06 \x01(\tR\arefusal\x12\x1d\n" +
+	"\n" +
+	"wants_vote\x18\a \x01(\bR\twantsVote\x12!\n" +
+	"\fdisk_problem\x18\b \x01(\tR\vdiskProblem\"\x8e\x01\n" +
 	"\x0fClusterIdentity\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06origin\x18\x02 \x01(\tR\x06origin\x12,\n" +
@@ -2754,13 +2869,14 @@ const file_postern_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x05links\x18\x14 \x03(\v2\x1e.postern.cluster.v1.LinkReportR\x05links\"G\n" +
 	"\x11RecordCallRequest\x122\n" +
 	"\x04call\x18\x01 \x01(\v2\x1e.postern.state.v1.ObservedCallR\x04call\"\x14\n" +
-	"\x12RecordCallResponse2\xe5\v\n" +
+	"\x12RecordCallResponse2\xc5\f\n" +
 	"\x04Peer\x12U\n" +
 	"\bProgress\x12#.postern.cluster.v1.ProgressRequest\x1a$.postern.cluster.v1.ProgressResponse\x12X\n" +
 	"\tReadIndex\x12$.postern.cluster.v1.ReadIndexRequest\x1a%.postern.cluster.v1.ReadIndexResponse\x12e\n" +
 	"\fReportPlaces\x12'.postern.cluster.v1.ReportPlacesRequest\x1a(.postern.cluster.v1.ReportPlacesResponse(\x010\x01\x12F\n" +
 	"\x03Ask\x12\x1e.postern.cluster.v1.AskRequest\x1a\x1f.postern.cluster.v1.AskResponse\x12I\n" +
-	"\x04Join\x12\x1f.postern.cluster.v1.JoinRequest\x1a .postern.cluster.v1.JoinResponse\x12X\n" +
+	"\x04Join\x12\x1f.postern.cluster.v1.JoinRequest\x1a .postern.cluster.v1.JoinResponse\x12^\n" +
+	"\vSetSuffrage\x12&.postern.cluster.v1.SetSuffrageRequest\x1a'.postern.cluster.v1.SetSuffrageResponse\x12X\n" +
 	"\tIntroduce\x12$.postern.cluster.v1.IntroduceRequest\x1a%.postern.cluster.v1.IntroduceResponse\x12U\n" +
 	"\bIsMember\x12#.postern.cluster.v1.IsMemberRequest\x1a$.postern.cluster.v1.IsMemberResponse\x12R\n" +
 	"\aWitness\x12\".postern.cluster.v1.WitnessRequest\x1a#.postern.cluster.v1.WitnessResponse\x12I\n" +
@@ -2787,7 +2903,7 @@ func file_postern_cluster_v1_cluster_proto_rawDescGZIP() []byte {
 	return file_postern_cluster_v1_cluster_proto_rawDescData
 }
 
-var file_postern_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
+var file_postern_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
 var file_postern_cluster_v1_cluster_proto_goTypes = []any{
 	(*HoldContentRequest)(nil),   // 0: postern.cluster.v1.HoldContentRequest
 	(*HoldContentResponse)(nil),  // 1: postern.cluster.v1.HoldContentResponse
@@ -2817,32 +2933,34 @@ var file_postern_cluster_v1_cluster_proto_goTypes = []any{
 	(*Reply)(nil),                // 25: postern.cluster.v1.Reply
 	(*JoinRequest)(nil),          // 26: postern.cluster.v1.JoinRequest
 	(*JoinResponse)(nil),         // 27: postern.cluster.v1.JoinResponse
-	(*IntroduceRequest)(nil),     // 28: postern.cluster.v1.IntroduceRequest
-	(*IntroduceResponse)(nil),    // 29: postern.cluster.v1.IntroduceResponse
-	(*ClusterIdentity)(nil),      // 30: postern.cluster.v1.ClusterIdentity
-	(*NodeDescription)(nil),      // 31: postern.cluster.v1.NodeDescription
-	(*Greeting)(nil),             // 32: postern.cluster.v1.Greeting
-	(*IdentityEntry)(nil),        // 33: postern.cluster.v1.IdentityEntry
-	(*IsMemberRequest)(nil),      // 34: postern.cluster.v1.IsMemberRequest
-	(*IsMemberResponse)(nil),     // 35: postern.cluster.v1.IsMemberResponse
-	(*WitnessRequest)(nil),       // 36: postern.cluster.v1.WitnessRequest
-	(*WitnessResponse)(nil),      // 37: postern.cluster.v1.WitnessResponse
-	(*LinkReport)(nil),           // 38: postern.cluster.v1.LinkReport
-	(*PingRequest)(nil),          // 39: postern.cluster.v1.PingRequest
-	(*PingResponse)(nil),         // 40: postern.cluster.v1.PingResponse
-	(*ProgressRequest)(nil),      // 41: postern.cluster.v1.ProgressRequest
-	(*ProgressResponse)(nil),     // 42: postern.cluster.v1.ProgressResponse
-	(*RecordCallRequest)(nil),    // 43: postern.cluster.v1.RecordCallRequest
-	(*RecordCallResponse)(nil),   // 44: postern.cluster.v1.RecordCallResponse
-	(*v1.RefusedProcess)(nil),    // 45: postern.sync.v1.RefusedProcess
-	(*v1.Rejection)(nil),         // 46: postern.sync.v1.Rejection
-	(*v1.Pending)(nil),           // 47: postern.sync.v1.Pending
-	(*v11.Usage)(nil),            // 48: postern.edge.v1.Usage
-	(v1.Domain)(0),               // 49: postern.sync.v1.Domain
-	(*v1.Query)(nil),             // 50: postern.sync.v1.Query
-	(*v1.Answer)(nil),            // 51: postern.sync.v1.Answer
-	(*v1.Certificate)(nil),       // 52: postern.sync.v1.Certificate
-	(*v12.ObservedCall)(nil),     // 53: postern.state.v1.ObservedCall
+	(*SetSuffrageRequest)(nil),   // 28: postern.cluster.v1.SetSuffrageRequest
+	(*SetSuffrageResponse)(nil),  // 29: postern.cluster.v1.SetSuffrageResponse
+	(*IntroduceRequest)(nil),     // 30: postern.cluster.v1.IntroduceRequest
+	(*IntroduceResponse)(nil),    // 31: postern.cluster.v1.IntroduceResponse
+	(*ClusterIdentity)(nil),      // 32: postern.cluster.v1.ClusterIdentity
+	(*NodeDescription)(nil),      // 33: postern.cluster.v1.NodeDescription
+	(*Greeting)(nil),             // 34: postern.cluster.v1.Greeting
+	(*IdentityEntry)(nil),        // 35: postern.cluster.v1.IdentityEntry
+	(*IsMemberRequest)(nil),      // 36: postern.cluster.v1.IsMemberRequest
+	(*IsMemberResponse)(nil),     // 37: postern.cluster.v1.IsMemberResponse
+	(*WitnessRequest)(nil),       // 38: postern.cluster.v1.WitnessRequest
+	(*WitnessResponse)(nil),      // 39: postern.cluster.v1.WitnessResponse
+	(*LinkReport)(nil),           // 40: postern.cluster.v1.LinkReport
+	(*PingRequest)(nil),          // 41: postern.cluster.v1.PingRequest
+	(*PingResponse)(nil),         // 42: postern.cluster.v1.PingResponse
+	(*ProgressRequest)(nil),      // 43: postern.cluster.v1.ProgressRequest
+	(*ProgressResponse)(nil),     // 44: postern.cluster.v1.ProgressResponse
+	(*RecordCallRequest)(nil),    // 45: postern.cluster.v1.RecordCallRequest
+	(*RecordCallResponse)(nil),   // 46: postern.cluster.v1.RecordCallResponse
+	(*v1.RefusedProcess)(nil),    // 47: postern.sync.v1.RefusedProcess
+	(*v1.Rejection)(nil),         // 48: postern.sync.v1.Rejection
+	(*v1.Pending)(nil),           // 49: postern.sync.v1.Pending
+	(*v11.Usage)(nil),            // 50: postern.edge.v1.Usage
+	(v1.Domain)(0),               // 51: postern.sync.v1.Domain
+	(*v1.Query)(nil),             // 52: postern.sync.v1.Query
+	(*v1.Answer)(nil),            // 53: postern.sync.v1.Answer
+	(*v1.Certificate)(nil),       // 54: postern.sync.v1.Certificate
+	(*v12.ObservedCall)(nil),     // 55: postern.state.v1.ObservedCall
 }
 var file_postern_cluster_v1_cluster_proto_depIdxs = []int32{
 	9,  // 0: postern.cluster.v1.ForwardRequest.calls:type_name -> postern.cluster.v1.ForwardedCall
@@ -2850,61 +2968,63 @@ var file_postern_cluster_v1_cluster_proto_depIdxs = []int32{
 	12, // 2: postern.cluster.v1.ForwardResponse.answers:type_name -> postern.cluster.v1.ForwardedAnswer
 	10, // 3: postern.cluster.v1.ForwardedAnswer.metadata:type_name -> postern.cluster.v1.Header
 	18, // 4: postern.cluster.v1.ReportPlacesRequest.reports:type_name -> postern.cluster.v1.PlaceReport
-	45, // 5: postern.cluster.v1.ReportPlacesRequest.refused:type_name -> postern.sync.v1.RefusedProcess
-	46, // 6: postern.cluster.v1.PlaceReport.rejections:type_name -> postern.sync.v1.Rejection
-	47, // 7: postern.cluster.v1.PlaceReport.pending:type_name -> postern.sync.v1.Pending
+	47, // 5: postern.cluster.v1.ReportPlacesRequest.refused:type_name -> postern.sync.v1.RefusedProcess
+	48, // 6: postern.cluster.v1.PlaceReport.rejections:type_name -> postern.sync.v1.Rejection
+	49, // 7: postern.cluster.v1.PlaceReport.pending:type_name -> postern.sync.v1.Pending
 	21, // 8: postern.cluster.v1.RecordUsageRequest.reports:type_name -> postern.cluster.v1.EdgeUsage
-	48, // 9: postern.cluster.v1.EdgeUsage.usage:type_name -> postern.edge.v1.Usage
-	49, // 10: postern.cluster.v1.AskRequest.domain:type_name -> postern.sync.v1.Domain
-	50, // 11: postern.cluster.v1.AskRequest.query:type_name -> postern.sync.v1.Query
+	50, // 9: postern.cluster.v1.EdgeUsage.usage:type_name -> postern.edge.v1.Usage
+	51, // 10: postern.cluster.v1.AskRequest.domain:type_name -> postern.sync.v1.Domain
+	52, // 11: postern.cluster.v1.AskRequest.query:type_name -> postern.sync.v1.Query
 	25, // 12: postern.cluster.v1.AskResponse.replies:type_name -> postern.cluster.v1.Reply
-	51, // 13: postern.cluster.v1.Reply.answer:type_name -> postern.sync.v1.Answer
-	31, // 14: postern.cluster.v1.IntroduceRequest.node:type_name -> postern.cluster.v1.NodeDescription
-	31, // 15: postern.cluster.v1.IntroduceResponse.node:type_name -> postern.cluster.v1.NodeDescription
-	30, // 16: postern.cluster.v1.NodeDescription.cluster:type_name -> postern.cluster.v1.ClusterIdentity
-	31, // 17: postern.cluster.v1.Greeting.node:type_name -> postern.cluster.v1.NodeDescription
-	30, // 18: postern.cluster.v1.IdentityEntry.cluster:type_name -> postern.cluster.v1.ClusterIdentity
-	38, // 19: postern.cluster.v1.PingRequest.report:type_name -> postern.cluster.v1.LinkReport
-	38, // 20: postern.cluster.v1.PingResponse.report:type_name -> postern.cluster.v1.LinkReport
-	52, // 21: postern.cluster.v1.ProgressResponse.certificates:type_name -> postern.sync.v1.Certificate
-	38, // 22: postern.cluster.v1.ProgressResponse.links:type_name -> postern.cluster.v1.LinkReport
-	53, // 23: postern.cluster.v1.RecordCallRequest.call:type_name -> postern.state.v1.ObservedCall
-	41, // 24: postern.cluster.v1.Peer.Progress:input_type -> postern.cluster.v1.ProgressRequest
+	53, // 13: postern.cluster.v1.Reply.answer:type_name -> postern.sync.v1.Answer
+	33, // 14: postern.cluster.v1.IntroduceRequest.node:type_name -> postern.cluster.v1.NodeDescription
+	33, // 15: postern.cluster.v1.IntroduceResponse.node:type_name -> postern.cluster.v1.NodeDescription
+	32, // 16: postern.cluster.v1.NodeDescription.cluster:type_name -> postern.cluster.v1.ClusterIdentity
+	33, // 17: postern.cluster.v1.Greeting.node:type_name -> postern.cluster.v1.NodeDescription
+	32, // 18: postern.cluster.v1.IdentityEntry.cluster:type_name -> postern.cluster.v1.ClusterIdentity
+	40, // 19: postern.cluster.v1.PingRequest.report:type_name -> postern.cluster.v1.LinkReport
+	40, // 20: postern.cluster.v1.PingResponse.report:type_name -> postern.cluster.v1.LinkReport
+	54, // 21: postern.cluster.v1.ProgressResponse.certificates:type_name -> postern.sync.v1.Certificate
+	40, // 22: postern.cluster.v1.ProgressResponse.links:type_name -> postern.cluster.v1.LinkReport
+	55, // 23: postern.cluster.v1.RecordCallRequest.call:type_name -> postern.state.v1.ObservedCall
+	43, // 24: postern.cluster.v1.Peer.Progress:input_type -> postern.cluster.v1.ProgressRequest
 	15, // 25: postern.cluster.v1.Peer.ReadIndex:input_type -> postern.cluster.v1.ReadIndexRequest
 	17, // 26: postern.cluster.v1.Peer.ReportPlaces:input_type -> postern.cluster.v1.ReportPlacesRequest
 	23, // 27: postern.cluster.v1.Peer.Ask:input_type -> postern.cluster.v1.AskRequest
 	26, // 28: postern.cluster.v1.Peer.Join:input_type -> postern.cluster.v1.JoinRequest
-	28, // 29: postern.cluster.v1.Peer.Introduce:input_type -> postern.cluster.v1.IntroduceRequest
-	34, // 30: postern.cluster.v1.Peer.IsMember:input_type -> postern.cluster.v1.IsMemberRequest
-	36, // 31: postern.cluster.v1.Peer.Witness:input_type -> postern.cluster.v1.WitnessRequest
-	39, // 32: postern.cluster.v1.Peer.Ping:input_type -> postern.cluster.v1.PingRequest
-	8,  // 33: postern.cluster.v1.Peer.Forward:input_type -> postern.cluster.v1.ForwardRequest
-	13, // 34: postern.cluster.v1.Peer.Settle:input_type -> postern.cluster.v1.SettleRequest
-	20, // 35: postern.cluster.v1.Peer.RecordUsage:input_type -> postern.cluster.v1.RecordUsageRequest
-	43, // 36: postern.cluster.v1.Peer.RecordCall:input_type -> postern.cluster.v1.RecordCallRequest
-	4,  // 37: postern.cluster.v1.Peer.SaveContent:input_type -> postern.cluster.v1.SaveContentRequest
-	6,  // 38: postern.cluster.v1.Peer.ReadContent:input_type -> postern.cluster.v1.ReadContentRequest
-	0,  // 39: postern.cluster.v1.Peer.HoldContent:input_type -> postern.cluster.v1.HoldContentRequest
-	2,  // 40: postern.cluster.v1.Peer.StateHash:input_type -> postern.cluster.v1.StateHashRequest
-	42, // 41: postern.cluster.v1.Peer.Progress:output_type -> postern.cluster.v1.ProgressResponse
-	16, // 42: postern.cluster.v1.Peer.ReadIndex:output_type -> postern.cluster.v1.ReadIndexResponse
-	19, // 43: postern.cluster.v1.Peer.ReportPlaces:output_type -> postern.cluster.v1.ReportPlacesResponse
-	24, // 44: postern.cluster.v1.Peer.Ask:output_type -> postern.cluster.v1.AskResponse
-	27, // 45: postern.cluster.v1.Peer.Join:output_type -> postern.cluster.v1.JoinResponse
-	29, // 46: postern.cluster.v1.Peer.Introduce:output_type -> postern.cluster.v1.IntroduceResponse
-	35, // 47: postern.cluster.v1.Peer.IsMember:output_type -> postern.cluster.v1.IsMemberResponse
-	37, // 48: postern.cluster.v1.Peer.Witness:output_type -> postern.cluster.v1.WitnessResponse
-	40, // 49: postern.cluster.v1.Peer.Ping:output_type -> postern.cluster.v1.PingResponse
-	11, // 50: postern.cluster.v1.Peer.Forward:output_type -> postern.cluster.v1.ForwardResponse
-	14, // 51: postern.cluster.v1.Peer.Settle:output_type -> postern.cluster.v1.SettleResponse
-	22, // 52: postern.cluster.v1.Peer.RecordUsage:output_type -> postern.cluster.v1.RecordUsageResponse
-	44, // 53: postern.cluster.v1.Peer.RecordCall:output_type -> postern.cluster.v1.RecordCallResponse
-	5,  // 54: postern.cluster.v1.Peer.SaveContent:output_type -> postern.cluster.v1.SaveContentResponse
-	7,  // 55: postern.cluster.v1.Peer.ReadContent:output_type -> postern.cluster.v1.ReadContentResponse
-	1,  // 56: postern.cluster.v1.Peer.HoldContent:output_type -> postern.cluster.v1.HoldContentResponse
-	3,  // 57: postern.cluster.v1.Peer.StateHash:output_type -> postern.cluster.v1.StateHashResponse
-	41, // [41:58] is the sub-list for method output_type
-	24, // [24:41] is the sub-list for method input_type
+	28, // 29: postern.cluster.v1.Peer.SetSuffrage:input_type -> postern.cluster.v1.SetSuffrageRequest
+	30, // 30: postern.cluster.v1.Peer.Introduce:input_type -> postern.cluster.v1.IntroduceRequest
+	36, // 31: postern.cluster.v1.Peer.IsMember:input_type -> postern.cluster.v1.IsMemberRequest
+	38, // 32: postern.cluster.v1.Peer.Witness:input_type -> postern.cluster.v1.WitnessRequest
+	41, // 33: postern.cluster.v1.Peer.Ping:input_type -> postern.cluster.v1.PingRequest
+	8,  // 34: postern.cluster.v1.Peer.Forward:input_type -> postern.cluster.v1.ForwardRequest
+	13, // 35: postern.cluster.v1.Peer.Settle:input_type -> postern.cluster.v1.SettleRequest
+	20, // 36: postern.cluster.v1.Peer.RecordUsage:input_type -> postern.cluster.v1.RecordUsageRequest
+	45, // 37: postern.cluster.v1.Peer.RecordCall:input_type -> postern.cluster.v1.RecordCallRequest
+	4,  // 38: postern.cluster.v1.Peer.SaveContent:input_type -> postern.cluster.v1.SaveContentRequest
+	6,  // 39: postern.cluster.v1.Peer.ReadContent:input_type -> postern.cluster.v1.ReadContentRequest
+	0,  // 40: postern.cluster.v1.Peer.HoldContent:input_type -> postern.cluster.v1.HoldContentRequest
+	2,  // 41: postern.cluster.v1.Peer.StateHash:input_type -> postern.cluster.v1.StateHashRequest
+	44, // 42: postern.cluster.v1.Peer.Progress:output_type -> postern.cluster.v1.ProgressResponse
+	16, // 43: postern.cluster.v1.Peer.ReadIndex:output_type -> postern.cluster.v1.ReadIndexResponse
+	19, // 44: postern.cluster.v1.Peer.ReportPlaces:output_type -> postern.cluster.v1.ReportPlacesResponse
+	24, // 45: postern.cluster.v1.Peer.Ask:output_type -> postern.cluster.v1.AskResponse
+	27, // 46: postern.cluster.v1.Peer.Join:output_type -> postern.cluster.v1.JoinResponse
+	29, // 47: postern.cluster.v1.Peer.SetSuffrage:output_type -> postern.cluster.v1.SetSuffrageResponse
+	31, // 48: postern.cluster.v1.Peer.Introduce:output_type -> postern.cluster.v1.IntroduceResponse
+	37, // 49: postern.cluster.v1.Peer.IsMember:output_type -> postern.cluster.v1.IsMemberResponse
+	39, // 50: postern.cluster.v1.Peer.Witness:output_type -> postern.cluster.v1.WitnessResponse
+	42, // 51: postern.cluster.v1.Peer.Ping:output_type -> postern.cluster.v1.PingResponse
+	11, // 52: postern.cluster.v1.Peer.Forward:output_type -> postern.cluster.v1.ForwardResponse
+	14, // 53: postern.cluster.v1.Peer.Settle:output_type -> postern.cluster.v1.SettleResponse
+	22, // 54: postern.cluster.v1.Peer.RecordUsage:output_type -> postern.cluster.v1.RecordUsageResponse
+	46, // 55: postern.cluster.v1.Peer.RecordCall:output_type -> postern.cluster.v1.RecordCallResponse
+	5,  // 56: postern.cluster.v1.Peer.SaveContent:output_type -> postern.cluster.v1.SaveContentResponse
+	7,  // 57: postern.cluster.v1.Peer.ReadContent:output_type -> postern.cluster.v1.ReadContentResponse
+	1,  // 58: postern.cluster.v1.Peer.HoldContent:output_type -> postern.cluster.v1.HoldContentResponse
+	3,  // 59: postern.cluster.v1.Peer.StateHash:output_type -> postern.cluster.v1.StateHashResponse
+	42, // [42:60] is the sub-list for method output_type
+	24, // [24:42] is the sub-list for method input_type
 	24, // [24:24] is the sub-list for extension type_name
 	24, // [24:24] is the sub-list for extension extendee
 	0,  // [0:24] is the sub-list for field type_name
@@ -2921,7 +3041,7 @@ func file_postern_cluster_v1_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_cluster_v1_cluster_proto_rawDesc), len(file_postern_cluster_v1_cluster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   45,
+			NumMessages:   47,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -26,6 +26,7 @@ const (
 	Peer_ReportPlaces_FullMethodName = "/postern.cluster.v1.Peer/ReportPlaces"
 	Peer_Ask_FullMethodName          = "/postern.cluster.v1.Peer/Ask"
 	Peer_Join_FullMethodName         = "/postern.cluster.v1.Peer/Join"
+	Peer_SetSuffrage_FullMethodName  = "/postern.cluster.v1.Peer/SetSuffrage"
 	Peer_Introduce_FullMethodName    = "/postern.cluster.v1.Peer/Introduce"
 	Peer_IsMember_FullMethodName     = "/postern.cluster.v1.Peer/IsMember"
 	Peer_Witness_FullMethodName      = "/postern.cluster.v1.Peer/Witness"
@@ -59,6 +60,8 @@ type PeerClient interface {
 	Ask(ctx context.Context, in *AskRequest, opts ...grpc.CallOption) (*AskResponse, error)
 	// Join adds a node. A node that does not lead asks the leader.
 	Join(ctx context.Context, in *JoinRequest, opts ...grpc.CallOption) (*JoinResponse, error)
+	// SetSuffrage makes a node store whether it is meant to vote.
+	SetSuffrage(ctx context.Context, in *SetSuffrageRequest, opts ...grpc.CallOption) (*SetSuffrageResponse, error)
 	// Introduce sends the caller's id and instance to a node, and returns the node's own id and instance.
 	// It fails with FAILED_PRECONDITION if another instance holds the caller's id: a node that lost its
 	// disk must not vote under its old id.
@@ -148,6 +151,16 @@ func (c *peerClient) Join(ctx context.Context, in *JoinRequest, opts ...grpc.Cal
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(JoinResponse)
 	err := c.cc.Invoke(ctx, Peer_Join_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *peerClient) SetSuffrage(ctx context.Context, in *SetSuffrageRequest, opts ...grpc.CallOption) (*SetSuffrageResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SetSuffrageResponse)
+	err := c.cc.Invoke(ctx, Peer_SetSuffrage_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -308,6 +321,8 @@ type PeerServer interface {
 	Ask(context.Context, *AskRequest) (*AskResponse, error)
 	// Join adds a node. A node that does not lead asks the leader.
 	Join(context.Context, *JoinRequest) (*JoinResponse, error)
+	// SetSuffrage makes a node store whether it is meant to vote.
+	SetSuffrage(context.Context, *SetSuffrageRequest) (*SetSuffrageResponse, error)
 	// Introduce sends the caller's id and instance to a node, and returns the node's own id and instance.
 	// It fails with FAILED_PRECONDITION if another instance holds the caller's id: a node that lost its
 	// disk must not vote under its old id.
@@ -364,6 +379,9 @@ func (UnimplementedPeerServer) Ask(context.Context, *AskRequest) (*AskResponse, 
 }
 func (UnimplementedPeerServer) Join(context.Context, *JoinRequest) (*JoinResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Join not implemented")
+}
+func (UnimplementedPeerServer) SetSuffrage(context.Context, *SetSuffrageRequest) (*SetSuffrageResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SetSuffrage not implemented")
 }
 func (UnimplementedPeerServer) Introduce(context.Context, *IntroduceRequest) (*IntroduceResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Introduce not implemented")
@@ -497,6 +515,24 @@ func _Peer_Join_Handler(srv interface{}, ctx context.Context, dec func(interface
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(PeerServer).Join(ctx, req.(*JoinRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Peer_SetSuffrage_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SetSuffrageRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServer).SetSuffrage(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Peer_SetSuffrage_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServer).SetSuffrage(ctx, req.(*SetSuffrageRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -710,6 +746,10 @@ var Peer_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Join",
 			Handler:    _Peer_Join_Handler,
+		},
+		{
+			MethodName: "SetSuffrage",
+			Handler:    _Peer_SetSuffrage_Handler,
 		},
 		{
 			MethodName: "Introduce",
