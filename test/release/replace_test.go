@@ -82,11 +82,11 @@ func replaceLastNode(ctx context.Context, t *testing.T, c *clusters.Cluster, bin
 
 func checkMemberNames(ctx context.Context, t *testing.T, c *clusters.Cluster) {
 	t.Helper()
-	poll.Until(t, "n1, n2 and n3 are the healthy members", func() bool {
+	poll.Until(t, "n1, n2 and n3 are the healthy voters", func() bool {
 		status, err := c.Nodes[0].ClusterStatus(ctx)
 		var names []string
 		for _, node := range status.GetNodes() {
-			if node.GetReachable() && node.GetProblem() == "" {
+			if node.GetReachable() && node.GetProblem() == "" && node.GetRole() != "nonvoter" {
 				names = append(names, node.GetId())
 			}
 		}

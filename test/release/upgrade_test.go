@@ -163,6 +163,11 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 			if err := clusters.StartAll(ctx, p); err != nil {
 				t.Fatal(err)
 			}
+			if commit == latest && i == len(binaries)-1 && p == c.Nodes[0] {
+				// Only the first node is upgraded, so one node joins a leader of each release.
+				joinUnderLeader(ctx, t, c, "n4", current, c.Nodes[1])
+				joinUnderLeader(ctx, t, c, "n5", current, c.Nodes[0])
+			}
 			check(fmt.Sprintf("change-%d-of-%s", i+1, p.ID))
 			if i == 0 && p == c.Nodes[1] && !hasClusterID {
 				if id := clusterID(t, current, p); id != "" {
@@ -192,6 +197,34 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 		commands = append(commands, "admin settings", "admin certificates", "console")
 	}
 	compareOutput(ctx, t, old, current, c.Nodes[0], commands)
+}
+
+// joinUnderLeader adds a node while the given node leads, and checks that the new node votes as soon as it is ready.
+func joinUnderLeader(ctx context.Context, t *testing.T, c *clusters.Cluster, id, binary string, leader *processes.Process) {
+	t.Helper()
+	poll.Until(t, leader.ID+" leads", func() bool {
+		if found, err := c.Leader(ctx); err == nil && found == leader {
+			return true
+		}
+		r, err := c.Command(ctx, "admin", "transfer-leader", "--to", leader.ID)
+		return err == nil && r.Exit == 0
+	})
+	// An old follower forwards the request.
+	node, err := c.Joining(id, c.Nodes[2])
+	if err != nil {
+		t.Fatal(err)
+	}
+	node.Upgrade(binary)
+	if err := clusters.StartAll(ctx, node); err != nil {
+		t.Fatal(err)
+	}
+	status, err := leader.ClusterStatus(ctx)
+	for _, member := range status.GetNodes() {
+		if member.GetId() == id && member.GetRole() != "nonvoter" {
+			return
+		}
+	}
+	t.Fatalf("%s is ready, but is not among the voters of %v (%v)", id, status.GetNodes(), err)
 }
 
 // clusterID returns the cluster's ID as `postern status` shows it at a node.
