@@ -3,8 +3,12 @@ package controlplane
 import (
 	"context"
 	"errors"
+	"maps"
 	"net"
+	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -13,9 +17,12 @@ import (
 
 	"github.com/posternhq/postern/controlplane/ask"
 	"github.com/posternhq/postern/controlplane/cluster"
+	"github.com/posternhq/postern/controlplane/state"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
+	"github.com/posternhq/postern/test/servicetest"
 )
 
 // asking is a node that answers questions with a function.
@@ -56,7 +63,7 @@ func TestAskAcrossNodes(t *testing.T) {
 			return nil, status.FromContextError(ctx.Err()).Err()
 		},
 	}
-	d := clusterQuerier{self: "n1", askLocal: askers["n1"]}
+	d := clusterQuerier{self: "n1", askLocal: askers["n1"], view: registered(t, "edge", "edge1", "edge2", "edge4")}
 	d.dial = func(address string) (grpc.ClientConnInterface, error) {
 		return grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	}
@@ -94,5 +101,54 @@ func TestAskAcrossNodes(t *testing.T) {
 	d.peers = func(context.Context) ([]cluster.Peer, error) { return nil, errors.New("no group yet") }
 	if _, err := query(t.Context(), "aaaaaaaaaa"); status.Code(err) != codes.Unavailable {
 		t.Errorf("without a group: %v", err)
+	}
+}
+
+// registered returns a source of a View that contains a place of the given kind for each process.
+func registered(t *testing.T, kind string, processes ...string) func() *state.View {
+	t.Helper()
+	node := servicetest.NewCluster()
+	for _, id := range processes {
+		key := state.Key{Type: statev1.Type_TYPE_PLACE, ID: id}
+		node.Put(t, state.NewRecord(key, &statev1.Place{Id: id, Carrier: id, Kind: kind}))
+	}
+	return node.StaleView
+}
+
+// hungConn is a connection to a node that never responds.
+type hungConn struct{ grpc.ClientConnInterface }
+
+func (hungConn) Invoke(ctx context.Context, _ string, _, _ any, _ ...grpc.CallOption) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+// A hung node is never listed as an edge or a DNS server, and a query waits for the node only while a registered
+// process has not answered.
+func TestAskWithHungNode(t *testing.T) {
+	q := clusterQuerier{
+		self: "n1",
+		askLocal: func(context.Context, *clusterv1.AskRequest) (*clusterv1.AskResponse, error) {
+			return &clusterv1.AskResponse{Replies: []*clusterv1.Reply{{Carrier: "near", Answer: &syncv1.Answer{}}}}, nil
+		},
+		peers: func(context.Context) ([]cluster.Peer, error) { return []cluster.Peer{{ID: "n1"}, {ID: "n2"}}, nil },
+		dial:  func(string) (grpc.ClientConnInterface, error) { return hungConn{}, nil },
+	}
+	domains := map[string]syncv1.Domain{"edge": syncv1.Domain_DOMAIN_EDGE, "authority": syncv1.Domain_DOMAIN_DNS}
+	for kind, domain := range domains {
+		for wait, silent := range map[time.Duration][]string{lateNodeGrace: nil, clusterQueryTimeout: {"far"}} {
+			q.view = registered(t, kind, append(silent, "near")...)
+			synctest.Test(t, func(t *testing.T) {
+				began := time.Now()
+				asked, err := q.Ask(t.Context(), domain, &syncv1.Query{})
+				if err != nil {
+					t.Fatal(err)
+				}
+				missed := ask.Unreached(q.view(), asked, kind, func(process string) bool { return process == "near" })
+				if took := time.Since(began); took != wait || !slices.Equal(slices.Sorted(maps.Keys(missed)), silent) {
+					t.Errorf("%s: missed %v after %v of simulated time, want %v after %v", kind, missed, took, silent, wait)
+				}
+			})
+		}
 	}
 }

@@ -33,15 +33,35 @@ type Asked struct {
 	Silent map[string]string
 }
 
-// Unreached lists the processes that did not answer a query, each with the reason. It covers the edges or
-// DNS servers of the given kind, and the nodes through which the query could not be sent. A process with
-// two connections counts as having answered even if one connection is dead.
+// IsComplete reports whether every edge or DNS server that is registered in v has answered. The domain selects which.
+func (a *Asked) IsComplete(v *state.View, domain syncv1.Domain) bool {
+	heard := map[string]bool{}
+	for _, r := range a.Replies {
+		if r.GetAnswer() != nil {
+			heard[r.GetCarrier()] = true
+		}
+	}
+	if domain == syncv1.Domain_DOMAIN_DNS {
+		return len(UnreachedServers(v, a, heard)) == 0
+	}
+	return len(Unreached(v, a, "edge", func(edge string) bool { return heard[edge] })) == 0
+}
+
+// Unreached lists the edges or DNS servers of the given kind that did not answer a query, each with the reason. A
+// process with two connections counts as having answered even if one connection is dead.
+//
+// A silent node appears only in the reasons. Each process registers before it serves, so the node's clients either have
+// answered through another node, or are listed by their own names.
 func Unreached(v *state.View, f *Asked, kind string, answered func(carrier string) bool) map[string]string {
+	unconnected := "not connected to any node that answered"
+	if len(f.Silent) > 0 {
+		unconnected += "; no response from " + Listed(f.Silent)
+	}
 	missed := map[string]string{}
 	for r := range v.All(statev1.Type_TYPE_PLACE) {
 		p := r.GetPlace()
 		if carrier := cmp.Or(p.GetCarrier(), p.GetId()); p.GetKind() == kind && !answered(carrier) {
-			missed[carrier] = "not connected to any node that answered"
+			missed[carrier] = unconnected
 			if carrier == state.UnlistedCarrier {
 				missed[carrier] = state.UnlistedReason
 			}
@@ -54,9 +74,6 @@ func Unreached(v *state.View, f *Asked, kind string, answered func(carrier strin
 				missed[r.GetCarrier()] = "it does not support the question"
 			}
 		}
-	}
-	for node, why := range f.Silent {
-		missed["those of node "+node] = why
 	}
 	return missed
 }

@@ -213,8 +213,7 @@ func probeResults(asked *ask.Asked) (results []*edgev1.ProbeResult, versions map
 }
 
 func (t *trace) noteUnasked(asked *ask.Asked, versions map[string]uint64) {
-	// A node that is down hides no edge: each registered edge either has answered or is listed by its own name.
-	unasked := ask.Unreached(t.view, &ask.Asked{Replies: asked.Replies}, "edge", func(edge string) bool {
+	unasked := ask.Unreached(t.view, asked, "edge", func(edge string) bool {
 		_, answered := versions[edge]
 		return answered
 	})

@@ -514,7 +514,8 @@ func TestExplainDecision(t *testing.T) {
 	for id, want := range map[string]string{
 		"zzzzzzzzzz": "no edge holds decision zzzzzzzzzz. An edge keeps its last refusals until it stops. " +
 			"Asked: edge1 (keeps up to 4096, has 2 since 2020-01-01T00:00:00Z), edge4 (keeps up to 10, has 0). " +
-			"Not reached: edge2 (it did not answer in time), edge3 (not connected to any node that answered), those of node n2 (connection refused).",
+			"Not reached: edge2 (it did not answer in time), " +
+			"edge3 (not connected to any node that answered; no response from n2 (connection refused)).",
 		"":              "Invalid decision id",
 		"012345678":     "Invalid decision id",
 		"01234567890":   "Invalid decision id",

@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 
-	"github.com/posternhq/postern/controlplane/ask"
 	"github.com/posternhq/postern/controlplane/lookup"
 	"github.com/posternhq/postern/controlplane/service"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -36,8 +35,7 @@ func (a *server) GetCanaryCounts(ctx context.Context, req *adminv1.GetCanaryCoun
 			answer.Edges[r.GetCarrier()] = counts
 		}
 	}
-	// A silent node is not reported. Its edges have either answered through another node, or are listed.
-	answer.Unreached = a.unreached(&ask.Asked{Replies: asked.Replies}, "edge", func(edge string) bool { return answer.Edges[edge] != nil })
+	answer.Unreached = a.unreached(asked, "edge", func(edge string) bool { return answer.Edges[edge] != nil })
 	if canary := stage.GetCanarySettings(); canary != nil {
 		answer.CanaryOutdated = a.cfg.EditedSince == nil || a.cfg.EditedSince(v, api, canary.GetDeploymentId())
 	}

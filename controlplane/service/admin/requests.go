@@ -8,7 +8,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/apierr"
-	"github.com/posternhq/postern/controlplane/ask"
 	"github.com/posternhq/postern/controlplane/service"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
@@ -61,8 +60,7 @@ func (a *server) ReadRequests(ctx context.Context, req *adminv1.ReadRequestsRequ
 			}
 		}
 	}
-	// A silent node loses nothing, because its edges have either answered through another node, or are listed.
-	if len(a.unreached(&ask.Asked{Replies: asked.Replies}, "edge", func(edge string) bool { return heard[edge] })) > 0 {
+	if len(a.unreached(asked, "edge", func(edge string) bool { return heard[edge] })) > 0 {
 		response.Incomplete = true
 	}
 	response.Cursor, err = proto.Marshal(&edgev1.RequestQuery{Positions: positions})
