@@ -1,5 +1,5 @@
 # The commands that a contributor runs; `make help` lists them. Go alone is enough for `build`,
-# `demo` and `test`.
+# `install`, `demo` and `test`.
 
 GO ?= go
 TOOLS := .tools/bin
@@ -44,10 +44,18 @@ STAMP = $(patsubst -ldflags=%,%,$(filter -ldflags=%,$(GOFLAGS))) \
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /|/' | awk -F'|' '{printf "  make %-16s %s\n", $$1, $$2}'
 
+# `build` and `install` share their flags, so that each reuses the packages that the other has compiled.
+BUILD_FLAGS = $(FAST_TOOLS) -ldflags "$(STAMP)"
+
 .PHONY: build
 build: ## bin/postern
 	@test -e bin/postern || echo "building bin/postern: the first time this takes some minutes"
-	$(GO) build $(FAST_TOOLS) -ldflags "$(STAMP)" -o bin/postern ./cmd/postern
+	$(GO) build $(BUILD_FLAGS) -o bin/postern ./cmd/postern
+
+.PHONY: install
+install: ## install postern in GOBIN, or else in GOPATH/bin
+	$(GO) install $(BUILD_FLAGS) ./cmd/postern
+	@echo "installed $$($(GO) list -find -f '{{.Target}}' ./cmd/postern)"
 
 .PHONY: demo
 demo: build ## a private API works, breaks and recovers on a temporary cluster
