@@ -21,6 +21,9 @@ import (
 // A program updates the same four records repeatedly. The memory used by the state, the feeds and a DNS
 // server depends on the records, not on the number of updates.
 func TestMemoryFollowsWhatExists(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it applies changes until the oldest have expired several times")
+	}
 	const pause = 5 * time.Second
 	l := servicetest.NewLab(t, ec2.New)
 	l.Profile("aws")

@@ -64,7 +64,11 @@ func writeThrough(t *testing.T, node *Server, disturb func()) {
 			}
 		})
 	}
-	for range 20 {
+	disturbances := 20
+	if testing.Short() {
+		disturbances = 5
+	}
+	for range disturbances {
 		goal := made.Load() + 20
 		poll.Until(t, "more writes", func() bool { return made.Load() >= goal })
 		disturb()

@@ -37,7 +37,7 @@ import (
 func TestFlood(t *testing.T) {
 	packets := 1_000_000
 	if testing.Short() {
-		packets = 100_000
+		packets = 30_000
 	}
 	before := goleak.IgnoreCurrent()
 	n := newFlood(t, packets)

@@ -360,7 +360,11 @@ func TestHostedZonePropagates(t *testing.T) {
 // When the resolver's version is the newest, every cache must answer from the newest
 // content, including wildcards, aliases, CNAMEs, delegations and private zones.
 func TestHostedZoneVersionsAreExact(t *testing.T) {
-	for seed := range uint64(12) {
+	seeds := 12
+	if testing.Short() {
+		seeds = 2
+	}
+	for seed := range uint64(seeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { liveHosted(t, seed) })
 		})

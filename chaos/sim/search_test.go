@@ -17,7 +17,7 @@ func TestSearch(t *testing.T) {
 	if err != nil {
 		seeds = 8
 		if testing.Short() {
-			seeds /= 4
+			seeds = 1
 		}
 	}
 	began := time.Now()

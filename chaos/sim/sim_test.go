@@ -81,6 +81,9 @@ func TestRefused(t *testing.T) {
 
 // A transfer must make its target the leader. An attempt may fail, and then leaves the leader in place.
 func TestTransfers(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it runs many simulations")
+	}
 	const cut = "{type: action, name: cut, pauses: {after: 1}, provider: {type: postern, fault: links n2 nodes cut}}, "
 	for _, c := range []struct {
 		before, operation, leader string
@@ -162,6 +165,9 @@ method:
 // A verdict neither blames the cluster for the intended effect of a fault, nor credits the cluster with
 // surviving a fault that had no time to take effect.
 func TestVerdictsOfFaults(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it runs many simulations")
+	}
 	for _, c := range []struct {
 		step      string
 		code      int

@@ -49,6 +49,9 @@ method:
 
 // TestStalenessProbeDuringFault runs probes while earlier writes are still invisible. None may pass.
 func TestStalenessProbeDuringFault(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it runs many simulations")
+	}
 	for _, test := range []struct {
 		fault, probe string
 		limit, code  int

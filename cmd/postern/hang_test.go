@@ -86,6 +86,9 @@ var namesHang = regexp.MustCompile(`has not responded for \d+s, so it hangs.*: \
 // TestEveryCommandSurvivesAHang runs every command that locates a cluster against a server that never responds. Each
 // must fail by itself, and name the cause. All commands run at once, so the test takes about watchdog.Patience.
 func TestEveryCommandSurvivesAHang(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it runs every command until its deadline")
+	}
 	t.Setenv("AWS_ACCESS_KEY_ID", "test")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "test")
 	t.Setenv("AWS_REGION", "us-west-2")

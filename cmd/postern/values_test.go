@@ -125,10 +125,8 @@ func TestOneMeaning(t *testing.T) {
 		return fmt.Sprintf("%#v", v)
 	}
 	// After the first flag of a type, each flag gets one in stride of the values.
-	stride := 5
-	if testing.Short() {
-		stride *= 3
-	}
+	// Under -short, only the first flag of each type is tried, also with one in stride of the values.
+	const stride = 5
 	flags, accepted := 0, 0
 	seen := map[string]bool{}
 	for _, command := range append(parser.Model.Leaves(false), parser.Model.Node) {
@@ -143,6 +141,11 @@ func TestOneMeaning(t *testing.T) {
 				continue
 			}
 			seen[key] = true
+			// Flags of one type differ in little more than their limits.
+			kind := fmt.Sprint(flag.Target.Type(), flag.Enum, flag.Tag.Sep)
+			if seen[kind] && testing.Short() {
+				continue
+			}
 			flags++
 			smaller := parserForFlag(t, parser.Model, flag)
 			values := samples
@@ -150,10 +153,8 @@ func TestOneMeaning(t *testing.T) {
 				// Strings need only the samples that YAML would read as another type.
 				values = samples[10:24]
 			}
-			// Flags of one type differ in little more than their limits.
-			kind := fmt.Sprint(flag.Target.Type(), flag.Enum, flag.Tag.Sep)
 			for i, value := range values {
-				if seen[kind] && i%stride != flags%stride {
+				if (seen[kind] || testing.Short()) && i%stride != flags%stride {
 					continue
 				}
 				want := read(smaller, flag.Name, given(leaf, flag.Name, "--"+flag.Name+"="+value))
@@ -182,7 +183,11 @@ func TestOneMeaning(t *testing.T) {
 			seen[kind] = true
 		}
 	}
-	if flags < 60 || accepted < flags {
+	minFlags := 60
+	if testing.Short() {
+		minFlags = 10
+	}
+	if flags < minFlags || accepted < flags {
 		t.Errorf("%d flags were looked at, and %d values accepted", flags, accepted)
 	}
 }

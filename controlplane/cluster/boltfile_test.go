@@ -14,6 +14,9 @@ import (
 // No damage to a page crashes the process: either the file is refused, or all
 // entries can be read, or reading one returns an error.
 func TestDamagedPages(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it writes and opens 60 damaged copies of a log")
+	}
 	dir := t.TempDir()
 	store, err := openBolt(filepath.Join(dir, logName), nil)
 	if err != nil {

@@ -168,7 +168,11 @@ func unchanged(last map[string]string, u delivery.Update) delivery.Update {
 // statements. This also holds after endpoints have moved to other VPCs and
 // settings have changed while the stages were not recompiled.
 func TestBoundDecidesAlike(t *testing.T) {
-	const worlds, moves, calls = 150, 3, 40
+	const moves, calls = 3, 40
+	worlds := 150
+	if testing.Short() {
+		worlds = 30
+	}
 	began := time.Now()
 	var decided, byBound [policy.ExplicitDeny + 1]int
 	for seed := range uint64(worlds) {

@@ -179,8 +179,12 @@ func TestOutcomeAllocatesNothing(t *testing.T) {
 // TestNamedAgainstReference: CompileNamed and the reference evaluator agree on
 // whether a policy names the caller's own ARN.
 func TestNamedAgainstReference(t *testing.T) {
+	seeds := 2500
+	if testing.Short() {
+		seeds = 250
+	}
 	named := 0
-	for seed := range uint64(2500) {
+	for seed := range uint64(seeds) {
 		g := policytest.New(seed)
 		text := g.Document()
 		doc, err := policy.Parse(text)
@@ -210,7 +214,7 @@ func TestNamedAgainstReference(t *testing.T) {
 			}
 		}
 	}
-	if named < 100 {
+	if named < seeds/25 {
 		t.Errorf("only %d callers were named", named)
 	}
 }

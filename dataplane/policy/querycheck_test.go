@@ -151,7 +151,11 @@ func TestQueryCheckerComparesARNsWithThePolicy(t *testing.T) {
 }
 
 func TestWorkloadsArePossible(t *testing.T) {
-	for _, name := range []string{"W1", "W2", "W3-100", "W4", "W5", "W6"} {
+	names := []string{"W1", "W2", "W3-100", "W4", "W5", "W6"}
+	if testing.Short() {
+		names = names[:2]
+	}
+	for _, name := range names {
 		w, err := workload.New(name)
 		if err != nil {
 			t.Fatal(err)

@@ -14,8 +14,12 @@ import (
 // TestNeverIsNever checks Validate's claim that a statement can never match because of its conditions:
 // according to the reference evaluator, the statement must apply to no generated request.
 func TestNeverIsNever(t *testing.T) {
+	seeds := 4000
+	if testing.Short() {
+		seeds = 400
+	}
 	found := 0
-	for seed := range uint64(4000) {
+	for seed := range uint64(seeds) {
 		g := policytest.New(seed)
 		text := g.IdentityDocument()
 		doc, err := policy.Parse(text)
@@ -52,7 +56,7 @@ func TestNeverIsNever(t *testing.T) {
 			}
 		}
 	}
-	if found < 50 {
+	if found < seeds/80 {
 		t.Errorf("only %d statements can never match: the test would find little", found)
 	}
 }

@@ -41,7 +41,11 @@ func prepare(t testing.TB, name string) traffic {
 }
 
 func TestWorkloadsAllocateNothing(t *testing.T) {
-	for _, name := range workload.Names() {
+	names := workload.Names()
+	if testing.Short() {
+		names = names[:2]
+	}
+	for _, name := range names {
 		w := prepare(t, name)
 		if n := testing.AllocsPerRun(2, func() {
 			for i, r := range w.requests {

@@ -11,8 +11,7 @@ import (
 	"github.com/posternhq/postern/internal/projectcheck"
 )
 
-// examples names, for each kind, a project that triggers it and a similar, correct project that does not. Only these
-// projects run under -short.
+// examples names, for each kind, a project that triggers it and a similar, correct project that does not.
 var examples = map[string]struct{ trigger, similar string }{
 	"nobody-can-call":      {"a peer has no route back", "only a peered VPC may call"},
 	"policy-admits-nobody": {"the policy tests aws:SourceIp", "the policy admits both subnets"},
@@ -73,10 +72,13 @@ func TestEveryKindHasExamples(t *testing.T) {
 	}
 }
 
+// quickKinds lists the kinds whose examples run under -short. Each example deploys a whole project.
+var quickKinds = []string{"nobody-can-call", "policy-admits-nobody", "unreachable-backend", "not-judged", "single-zone"}
+
 // isLeftOut reports whether -short leaves out a project.
 func isLeftOut(project string) bool {
-	for _, e := range examples {
-		if e.trigger == project || e.similar == project {
+	for _, kind := range quickKinds {
+		if e := examples[kind]; e.trigger == project || e.similar == project {
 			return false
 		}
 	}

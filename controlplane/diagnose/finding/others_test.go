@@ -26,6 +26,9 @@ func withRegistrar(resource string) edit {
 
 // These projects work on AWS, with parts that the check cannot see.
 func TestWhatBelongsToOthersIsNoDefect(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it deploys many projects")
+	}
 	c := startCluster(t, 1)
 	for _, m := range []mistake{
 		{"the policy admits another team's endpoint", withOutsideCallers(theirEndpoint), "unseen-callers", "only vpce-0aaaabbbbccccdddd"},

@@ -8,18 +8,16 @@ import (
 	"testing/synctest"
 )
 
-var strideFlag = flag.Int("stride", 0, "drop every nth write; 1 tries them all (default: 50 with -short, otherwise 7)")
+var strideFlag = flag.Int("stride", 7, "drop every nth write; 1 tries them all")
 
 // TestDroppedWrites fails the writes of an operation in turn: the engine's own records as well as the writes of the
 // services that it calls. Either the write is lost, or only its acknowledgement is. The engine must resume from the
 // stored state and reach the same result as without the fault, with no resource missing or duplicated.
 func TestDroppedWrites(t *testing.T) {
-	stride := *strideFlag
-	if stride == 0 && testing.Short() {
-		stride = 50
-	} else if stride == 0 {
-		stride = 7
+	if testing.Short() {
+		t.Skip("it repeats each operation many times; the random deployments also drop writes")
 	}
+	stride := *strideFlag
 	subtests := 0
 	for _, operation := range []string{"create", "failing create", "update", "failing update", "delete"} {
 		for _, commits := range []bool{false, true} {

@@ -550,6 +550,9 @@ Resources:`+aParameter, "CREATE_COMPLETE")
 
 // An operation that is too large to store is ended, because no other leader could store it either.
 func TestStackThatIsTooLargeToKeep(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it expands a template to 16 MB")
+	}
 	t.Parallel()
 	s := stacksOn(t, startNode(t))
 	template := "Resources:" + aVPC + "\nMappings: {A: {B: {C: " + strings.Repeat("x", 1000) + "}}}\nOutputs:"

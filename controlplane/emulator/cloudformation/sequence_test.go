@@ -12,13 +12,13 @@ import (
 	cfnv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
 )
 
-var seeds = flag.Int("seeds", 0, "number of seeds for the random tests of stacks (default: 2 with -short, otherwise 12)")
+var seeds = flag.Int("seeds", 0, "number of seeds for the random tests of stacks (default: 1 with -short, otherwise 12)")
 
 // eachSeed runs a subtest for each seed. To repeat one, pass -run 'TestName/seed=7$' and enough -seeds.
 func eachSeed(t *testing.T, test func(*testing.T, *rand.Rand)) {
 	n := *seeds
 	if n == 0 && testing.Short() {
-		n = 2
+		n = 1
 	} else if n == 0 {
 		n = 12
 	}

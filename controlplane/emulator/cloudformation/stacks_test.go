@@ -59,6 +59,9 @@ func apisOf(t *testing.T, conn grpc.ClientConnInterface) int {
 // TestStackOutlivesLeader cuts off the leader in the middle of a deployment. The next leader continues the
 // deployment and creates nothing twice.
 func TestStackOutlivesLeader(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it deploys 60 APIs on three nodes")
+	}
 	c := startTrio(t, nil)
 	leader := c.leader(t, c.nodes...)
 	const apis = 60
@@ -163,6 +166,9 @@ Resources:
 
 // The AWS CLI and sam sync send archives of up to 50 MB in the request, to any node.
 func TestLargeCodeInARequest(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it copies 12 MB to three nodes")
+	}
 	t.Parallel()
 	c := startTrio(t, nil)
 	leader := c.leader(t, c.nodes...)

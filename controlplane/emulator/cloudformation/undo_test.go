@@ -58,6 +58,9 @@ func (s stacks) undoEntries() (n int) {
 
 // Every kind of rollback restores the settings that a deployment took from another stack.
 func TestRollbackPutsBackWhatOthersHad(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it rolls a large stack back five times")
+	}
 	t.Parallel()
 	s := stacksOn(t, startNode(t))
 	template, overwrites := overwriting()

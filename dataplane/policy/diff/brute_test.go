@@ -129,7 +129,7 @@ func (w *world) pair() (old, new []byte) {
 // be reported as equal, and a difference must have a witness.
 func TestBruteForce(t *testing.T) {
 	counts := map[string]int{}
-	for seed := range *pairs {
+	for seed := range pairCount() {
 		w := newWorld(*firstPair + seed)
 		old, new := w.pair()
 		r := compare(t, old, new, diff.Options{})
@@ -165,7 +165,7 @@ func TestBruteForce(t *testing.T) {
 		}
 	}
 	t.Logf("verdicts: %v", counts)
-	if n := int(*pairs); counts["unknown"] > n/20 || counts["equal"] < n/10 || counts["different"] < n/10 {
+	if n := int(pairCount()); counts["unknown"] > n/20 || counts["equal"] < n/10 || counts["different"] < n/10 {
 		t.Errorf("verdicts %v: too few of a kind, or too many unknown", counts)
 	}
 }

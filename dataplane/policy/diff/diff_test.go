@@ -13,7 +13,7 @@ import (
 )
 
 var (
-	pairs     = flag.Uint64("pairs", 40, "how many generated pairs of policies to compare; -short compares a quarter")
+	pairs     = flag.Uint64("pairs", 40, "how many generated pairs of policies to compare; -short compares an eighth")
 	firstPair = flag.Uint64("pair", 0, "seed of the first of them")
 )
 
@@ -35,17 +35,21 @@ func compare(t testing.TB, old, new []byte, o diff.Options) diff.Result {
 	return r
 }
 
+// pairCount returns the number of generated pairs that a test compares.
+func pairCount() uint64 {
+	if testing.Short() {
+		return *pairs / 8
+	}
+	return *pairs
+}
+
 // TestGenerated compares generated policies with others and with mutants of
 // themselves. Policies that are reported as equal must decide generated
 // requests alike.
 func TestGenerated(t *testing.T) {
 	verdicts := map[string]int{}
 	var slowest time.Duration
-	count := *pairs
-	if testing.Short() {
-		count /= 4
-	}
-	for i := range count {
+	for i := range pairCount() {
 		began := time.Now()
 		seed := *firstPair + i
 		kind, r := comparePair(t, seed)

@@ -67,7 +67,7 @@ func split(list []any) []any {
 // TestEqual compares generated policies with other ways of writing them.
 func TestEqual(t *testing.T) {
 	target := policy.Target{Region: "us-east-1", Account: "111122223333", APIID: "abcde12345"}
-	for seed := range *pairs {
+	for seed := range pairCount() {
 		g := policytest.New(*firstPair + seed)
 		doc := g.Document()
 		// Policies of this size have never exhausted the budget.
@@ -104,7 +104,11 @@ func TestLarge(t *testing.T) {
 
 // FuzzCompare takes seeds of generated pairs, as TestGenerated does.
 func FuzzCompare(f *testing.F) {
-	for seed := range uint64(20) {
+	seeds := 20
+	if testing.Short() {
+		seeds = 2
+	}
+	for seed := range uint64(seeds) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, seed uint64) { comparePair(t, seed) })

@@ -64,7 +64,11 @@ func plain(c *content) {
 
 // Exporting an API and importing it again yields the same API.
 func TestThereAndBack(t *testing.T) {
-	for seed := range uint64(60) {
+	seeds := 60
+	if testing.Short() {
+		seeds = 6
+	}
+	for seed := range uint64(seeds) {
 		r := maker{rand.New(rand.NewPCG(seed, 0))}
 		c := r.api()
 		plain(c)
@@ -109,7 +113,11 @@ components:
 `
 
 func FuzzDefinition(f *testing.F) {
-	for seed := range uint64(3) {
+	seeds := 3
+	if testing.Short() {
+		seeds = 1
+	}
+	for seed := range uint64(seeds) {
 		r := maker{rand.New(rand.NewPCG(seed, 1))}
 		c := r.api()
 		for _, definition := range forms(f, c, r.documentation(c)...) {
@@ -175,6 +183,9 @@ func lossy(a *API) bool {
 
 // References and aliases let a small definition expand to a large one.
 func TestWorkIsBounded(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it expands definitions to a million values")
+	}
 	shared := "x-all:\n  get:\n    responses: {200: {}}\n    parameters: &all\n" + strings.Repeat("    - {name: a, in: query}\n", 1000)
 	paths := func(item string) string {
 		var b strings.Builder
