@@ -3,9 +3,9 @@ package listen
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -15,6 +15,7 @@ import (
 
 	"github.com/posternhq/postern/dataplane/compile"
 	"github.com/posternhq/postern/dataplane/vpce"
+	"github.com/posternhq/postern/internal/file/stall"
 )
 
 // certificate chooses the certificate for a handshake: the certificate of the requested custom domain name,
@@ -138,7 +139,9 @@ func domainFile(name string) string { return strings.Replace(name, "*", "_", 1) 
 
 // savedDomain returns the certificate on disk, nil if there is none for the edge's key.
 func (k *Keeper) savedDomain(name string) *tls.Certificate {
-	chain, err := k.loadChain(filepath.Join(k.domainFolder(), domainFile(name)))
+	chain, err := stall.Call(&k.disk, func() ([]*x509.Certificate, error) {
+		return k.loadChain(filepath.Join(k.domainFolder(), domainFile(name)))
+	})
 	if err != nil || !k.key.PublicKey.Equal(chain[0].PublicKey) {
 		return nil
 	}
@@ -154,8 +157,8 @@ func (k *Keeper) forgetDomains(but map[string]*tls.Certificate) {
 	if k.cfg.Dir == "" {
 		return
 	}
-	files, err := os.ReadDir(k.domainFolder())
-	if errors.Is(err, fs.ErrNotExist) {
+	files, err := stall.Call(&k.disk, func() ([]os.DirEntry, error) { return os.ReadDir(k.domainFolder()) })
+	if err != nil {
 		return
 	}
 	keep := map[string]bool{}
@@ -165,7 +168,7 @@ func (k *Keeper) forgetDomains(but map[string]*tls.Certificate) {
 	for _, f := range files {
 		if !keep[f.Name()] {
 			// Ignore errors. The removal is retried the next time the domain names change.
-			os.Remove(filepath.Join(k.domainFolder(), f.Name()))
+			_ = k.disk.Do(func() error { return os.Remove(filepath.Join(k.domainFolder(), f.Name())) })
 		}
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/internal/clock"
+	"github.com/posternhq/postern/internal/file/stall"
 	"github.com/posternhq/postern/internal/pki"
 	"github.com/posternhq/postern/internal/sched"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
@@ -54,6 +55,8 @@ type Keeper struct {
 	log  *slog.Logger
 	key  *ecdsa.PrivateKey
 	wake chan struct{}
+	// disk keeps a hung disk from holding up new certificates.
+	disk stall.Guard
 
 	mu sync.Mutex
 	// regions is the set of regions that the certificate must cover.
@@ -143,10 +146,12 @@ func (k *Keeper) saveChain(file string, chain [][]byte) error {
 	if k.cfg.Dir == "" {
 		return nil
 	}
-	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
-		return err
-	}
-	return pki.SaveChain(file, chain)
+	return k.disk.Do(func() error {
+		if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+			return err
+		}
+		return pki.SaveChain(file, chain)
+	})
 }
 
 func (k *Keeper) chainFile() string { return filepath.Join(k.cfg.Dir, "serving.pem") }

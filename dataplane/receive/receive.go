@@ -161,6 +161,7 @@ func New(cfg Config) (*Receiver, error) {
 		Dial:         cfg.Dial,
 		Verify:       cfg.Verify,
 		Install:      r.install,
+		Suspend:      func() { cfg.Installer.Install(nil) },
 		Answer:       r.answer,
 		Certificates: cfg.Certificates,
 		Lacks:        cfg.Lacks,
@@ -178,6 +179,7 @@ func New(cfg Config) (*Receiver, error) {
 		if err := cfg.Usage.Open(cmp.Or[durable.Files](cfg.Files, durable.Host{}), cfg.Dir, cfg.Rand); err != nil {
 			return nil, fmt.Errorf("read what was counted: %w", err)
 		}
+		cfg.Usage.SetFiles(r.client.Files())
 	}
 	return r, nil
 }
@@ -285,6 +287,9 @@ func (r *Receiver) Freshness() time.Duration { return r.client.Freshness() }
 func (r *Receiver) Ready() error {
 	if r.gone.Load() {
 		return syncclient.ErrRemoved
+	}
+	if r.client.Suspended() {
+		return syncclient.ErrSuspended
 	}
 	if r.Index() == 0 {
 		return errors.New("no verified snapshot yet")

@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 
 	"golang.org/x/sync/semaphore"
+
+	"github.com/posternhq/postern/internal/file/stall"
 )
 
 const (
@@ -40,6 +42,8 @@ type Store struct {
 	dir          string
 	memory, disk budget
 	work         *semaphore.Weighted
+	// guard makes a hung disk fail requests as a full disk does.
+	guard stall.Guard
 }
 
 // NewStore returns an empty Store.

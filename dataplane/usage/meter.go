@@ -67,6 +67,9 @@ func (m *Meter) Open(files durable.Files, dir string, random io.Reader) error {
 	return m.keep(nil)
 }
 
+// SetFiles replaces the file system for the writes after Open.
+func (m *Meter) SetFiles(files durable.Files) { m.files = files }
+
 // Share sets and stores the number of edges that share the limits.
 func (m *Meter) Share(edges int) error {
 	if edges == m.Edges() {

@@ -108,9 +108,7 @@ func New(cfg Config) (*Receiver, error) {
 	if err != nil {
 		return nil, fmt.Errorf("dns server %s: %w", cfg.ID, err)
 	}
-	if cfg.MaxStaleness > 0 {
-		cfg.Server.SetGate(r.checkLease)
-	}
+	cfg.Server.SetGate(r.checkServing)
 	if cfg.Registerer == nil {
 		return r, nil
 	}
@@ -205,6 +203,17 @@ var (
 	errStale      = errors.New("no contact with the control plane within --max-staleness")
 	errCatchingUp = errors.New("changes from before the contact with the control plane are still propagating")
 )
+
+// checkServing returns an error while the server must not answer.
+func (r *Receiver) checkServing() error {
+	if r.client.Suspended() {
+		return syncclient.ErrSuspended
+	}
+	if r.cfg.MaxStaleness > 0 {
+		return r.checkLease()
+	}
+	return nil
+}
 
 // checkLease returns an error while an answer could be older than a version for which a wait has ended. Renewed
 // contact is not enough, because the resolvers may still have older answers in their caches.

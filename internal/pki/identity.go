@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/internal/clock"
+	"github.com/posternhq/postern/internal/file/stall"
 	"github.com/posternhq/postern/internal/file/textfile"
 )
 
@@ -262,6 +263,8 @@ func (i *Identity) Run(ctx context.Context, report func(error)) error {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
 	var warned time.Time
+	// A hung disk must not keep the process from stopping.
+	var disk stall.Guard
 	for {
 		if why := i.ending(clock.Now()); why != nil && report != nil && time.Since(warned) > 24*time.Hour {
 			warned = time.Now()
@@ -274,7 +277,7 @@ func (i *Identity) Run(ctx context.Context, report func(error)) error {
 		}
 		// During a renewal, there is a moment when certificate and key do not
 		// match. The next reload then succeeds.
-		if err := i.reload(); err != nil && report != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := disk.Do(i.reload); err != nil && report != nil && !errors.Is(err, fs.ErrNotExist) {
 			report(err)
 		}
 	}

@@ -12,7 +12,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/internal/delivery"
-	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/file/durable"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
@@ -63,7 +62,7 @@ var (
 
 type cache struct {
 	envelope *envelope
-	f        fault.File
+	f        durable.File
 	// size is the size of the file: the magic number and all frames written so far.
 	size int64
 	// base is the size of the full snapshot at the start of the file.
@@ -206,17 +205,17 @@ type putFrame func(*syncv1.CachedSnapshot) error
 
 // replaceCache writes a new file and atomically replaces the old one, which may be nil, with it.
 func replaceCache(
-	files durable.Files, dir string, faults *fault.Set, e *envelope, old *cache,
+	files durable.Files, dir string, e *envelope, old *cache,
 	write func(put putFrame) error,
 ) (_ *cache, err error) {
 	c := &cache{envelope: e}
 	path := filepath.Join(dir, cacheFile)
-	temp := path + ".new"
+	temp := filepath.Join(dir, newCacheFile)
 	f, err := files.Open(temp, true)
 	if err != nil {
 		return nil, err
 	}
-	c.f = faults.File(f)
+	c.f = f
 	defer func() {
 		if err != nil {
 			_ = c.f.Close()
@@ -257,7 +256,7 @@ func replaceCache(
 	if f, err = files.Open(path, false); err != nil {
 		return nil, err
 	}
-	c.f = faults.File(f)
+	c.f = f
 	c.base = c.size
 	return c, files.SyncFolder(dir)
 }
@@ -272,9 +271,14 @@ func (c *Client) closeCache() {
 }
 
 // keep writes a change to the cache file before the change is used. It does nothing if there is no data
-// directory. If the write fails, keep deletes the cache. After a restart the process then has no data until
-// it reaches the control plane, which is better than serving an old version.
+// directory. If the write fails or stalls, keep deletes the cache. After a restart the process then has no data
+// until it reaches the control plane, which is better than serving an old version.
 func (c *Client) keep(ch *change) error {
+	if c.cacheOutdated {
+		if err := c.invalidateCache(); err != nil {
+			return err
+		}
+	}
 	if c.cfg.Dir == "" || c.cache == nil && !ch.update.Full {
 		return nil
 	}
@@ -285,11 +289,7 @@ func (c *Client) keep(ch *change) error {
 	}
 	c.lostCache(err)
 	c.cfg.Logger.Error("can't write the cache; deleting it", "version", ch.update.Index, "error", err)
-	c.closeCache()
-	if drop := dropCache(c.cfg.Files, c.cfg.Dir); drop != nil {
-		return fmt.Errorf("cache: %w", errors.Join(err, drop))
-	}
-	return nil
+	return c.invalidateCache()
 }
 
 func (c *Client) write(ch *change) error {
@@ -303,7 +303,7 @@ func (c *Client) write(ch *change) error {
 		}
 		return c.compact(ch)
 	}
-	fresh, err := replaceCache(c.cfg.Files, c.cfg.Dir, c.cfg.Faults, c.envelope, c.cache, func(put putFrame) error {
+	fresh, err := replaceCache(c.cacheFiles(), c.cfg.Dir, c.envelope, c.cache, func(put putFrame) error {
 		for _, m := range list {
 			if err := put(m); err != nil {
 				return err
@@ -336,7 +336,7 @@ func (c *Client) compact(ch *change) error {
 	update := delivery.Update{Index: ch.update.Index, Changed: ch.update.Changed, Removed: ch.update.Removed}
 	wanted.commit(&change{update: update, sum: ch.sum})
 	old := io.NewSectionReader(c.cache.f, 0, c.cache.size)
-	fresh, err := replaceCache(c.cfg.Files, c.cfg.Dir, c.cfg.Faults, c.envelope, c.cache, func(put putFrame) error {
+	fresh, err := replaceCache(c.cacheFiles(), c.cfg.Dir, c.envelope, c.cache, func(put putFrame) error {
 		in, err := readFrames(old, c.cache.size, c.envelope)
 		if err != nil {
 			return err

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/posternhq/postern/internal/delivery"
+	"github.com/posternhq/postern/internal/file/stall"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 
 	"github.com/posternhq/postern/internal/fault"
@@ -62,6 +63,9 @@ type Config struct {
 	// Install applies an update. It returns all resources whose latest version could not be applied,
 	// including those of earlier updates.
 	Install func(delivery.Update) []delivery.Rejection
+	// Suspend makes the process refuse all requests until the next call of Install. It may be nil if the owner
+	// checks Client.Suspended instead.
+	Suspend func()
 	// Lacks returns the resources that are installed but not in effect because of a problem on this
 	// machine. They are reported as rejected while that lasts. Lacks may be nil.
 	Lacks func() []delivery.Rejection
@@ -140,10 +144,17 @@ type Client struct {
 	// removed is true if the data directory records that this process was removed from the cluster.
 	removed  bool
 	envelope *envelope
+	// disk limits the time of the operations of cfg.Files, and unguarded is the same file system without that limit.
+	disk      *stall.Guard
+	unguarded durable.Files
 
-	// Only Run's goroutine uses the following seven fields.
+	// Only Run's goroutine uses the following nine fields.
 	set   *set
 	cache *cache
+	// cacheOutdated is true if the cache could not be deleted. No version may be installed until it is.
+	cacheOutdated bool
+	// stopped is closed when Run's context ends.
+	stopped <-chan struct{}
 	// mending tracks the attempts to rebuild the cache after a disk failure. See degraded.go.
 	mending mending
 	// promised is the shortest MaxStaleness that the cluster may have on record for this process, or 0 for
@@ -161,6 +172,8 @@ type Client struct {
 
 	// degraded describes why the disk cache is not working. It is nil while the cache works.
 	degraded atomic.Pointer[string]
+	// suspended is true while the process must refuse all requests. See disk.go.
+	suspended atomic.Bool
 
 	// index is written under mu, together with rejected.
 	index atomic.Uint64
@@ -240,6 +253,10 @@ func New(cfg Config) (*Client, error) {
 	}
 	c.learned = c.loadServers()
 	c.cluster.Store(c.loadCluster())
+	// A process that is starting serves nothing yet, so only later operations need a time limit.
+	c.disk = &stall.Guard{Sched: cfg.Sched}
+	c.unguarded = cfg.Files
+	c.cfg.Files = c.disk.Files(cfg.Files)
 	return c, nil
 }
 
@@ -309,7 +326,7 @@ func (c *Client) SetPlaces(places []Place) {
 
 // Discard deletes the cache file, for a process that leaves the cluster permanently. Run must have
 // returned.
-func (c *Client) Discard() error { return dropCache(c.cfg.Files, c.cfg.Dir) }
+func (c *Client) Discard() error { return c.finalWrite(dropCache) }
 
 // unreachedBackoff is the longest pause after an attempt that found no connection to a node. Such an attempt
 // costs the node nothing, because gRPC limits how often it dials. A longer pause would only keep a stale
@@ -325,7 +342,9 @@ func (c *Client) Run(ctx context.Context) error {
 	if err := c.restore(); err != nil {
 		return err
 	}
+	c.stopped = ctx.Done()
 	defer c.closeCache()
+	defer c.awaitProbe()
 	var pause time.Duration
 	// logged is when the end of a stream was last logged.
 	var logged time.Time
@@ -340,7 +359,7 @@ func (c *Client) Run(ctx context.Context) error {
 		case errors.Is(err, ErrRemoved):
 			// Windows cannot remove an open file.
 			c.closeCache()
-			if err := markRemoved(c.cfg.Files, c.cfg.Dir); err != nil {
+			if err := c.finalWrite(markRemoved); err != nil {
 				return errors.Join(ErrRemoved, err)
 			}
 			return err
@@ -400,6 +419,7 @@ func (c *Client) use(u delivery.Update) {
 	for _, r := range c.cfg.Install(u) {
 		rejected[r.Resource] = r.Reason
 	}
+	c.suspended.Store(false)
 	c.rewound = u.Rewind
 	c.mu.Lock()
 	before := c.rejected

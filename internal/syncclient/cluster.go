@@ -52,10 +52,9 @@ func (e restoredError) Error() string { return "the node belongs to " + lineage.
 // the same versions for different contents. It returns errResubscribe if it succeeds. No stream may be open.
 func (c *Client) rewind(cluster *syncv1.Cluster) error {
 	// Delete the cache first, so that no crash leaves the old versions under the new identity.
-	c.closeCache()
-	if err := dropCache(c.cfg.Files, c.cfg.Dir); err != nil {
+	if err := c.invalidateCache(); err != nil {
 		c.lostCache(err)
-		return fmt.Errorf("delete the cache of the earlier cluster: %w", err)
+		return fmt.Errorf("leave the earlier cluster: %w", err)
 	}
 	c.adopt(cluster)
 	c.set = newSet()

@@ -1,16 +1,18 @@
 package syncclient
 
 import (
+	"context"
 	"fmt"
 	"path/filepath"
 	"strings"
 	"time"
 
-	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/file/durable"
+	"github.com/posternhq/postern/internal/file/stall"
+	"github.com/posternhq/postern/internal/sched"
 )
 
-// A client whose disk fails continues to serve, because taking it out of service would turn a full disk
+// A client whose disk fails or hangs continues to serve, because taking it out of service would turn a full disk
 // into an outage. After a restart, however, it would have nothing to serve until it reaches the control
 // plane. So it reports that it is degraded, on the stream, in its log and in its owner's metrics, and
 // rebuilds the cache once the disk works again. The client does not hold the resources in memory, so it
@@ -23,6 +25,8 @@ const (
 	// probeSize is the size of a test write, in bytes, that must succeed before the client requests all
 	// resources to rebuild its cache.
 	probeSize = 64 << 10
+	// maxProbeTime is how long the test write may take. A slower disk would soon lose the cache again.
+	maxProbeTime = stall.Patience / 2
 )
 
 // mending tracks the attempts to rebuild the disk cache after a disk failure. The zero value means that the
@@ -33,12 +37,24 @@ type mending struct {
 	pause time.Duration
 	// ask is true if the next stream must request all resources in its Hello message.
 	ask bool
+	// probe is the current test write, or nil.
+	probe *diskProbe
+}
+
+// diskProbe is a test write. It runs in the background, so that a slow disk delays no update.
+type diskProbe struct {
+	// done is closed once passed is set.
+	done   chan struct{}
+	passed bool
 }
 
 // Degraded describes what is not working although the process is serving: a cache that can't be written,
 // and whatever Config.Degraded reports. It is empty if the client is healthy.
 func (c *Client) Degraded() string {
 	var reasons []string
+	if c.Suspended() {
+		reasons = append(reasons, ErrSuspended.Error())
+	}
 	if reason := c.degraded.Load(); reason != nil {
 		reasons = append(reasons, *reason)
 	}
@@ -65,6 +81,7 @@ func (c *Client) mended() {
 	if c.degraded.Swap(nil) != nil {
 		c.cfg.Logger.Info("the cache is written again", "version", c.set.index)
 	}
+	c.awaitProbe()
 	c.mending = mending{}
 }
 
@@ -76,16 +93,37 @@ func (c *Client) mends() bool {
 		// too early.
 		return false
 	}
-	probe := filepath.Join(c.cfg.Dir, cacheFile+".probe")
-	err := c.cfg.Faults.Disk(fault.Write).Err
-	if err == nil {
-		err = durable.WriteFile(c.cfg.Files, probe, make([]byte, probeSize))
-		_ = c.cfg.Files.Remove(probe)
+	if c.mending.probe == nil {
+		c.mending.probe = c.startProbe()
 	}
-	if err != nil {
-		c.lostCache(err)
-		return false
+	select {
+	case <-c.mending.probe.done:
+		c.mending.ask = c.mending.probe.passed
+		c.mending.probe = nil
+		// A test write is cheap, so its failure does not lengthen the delay.
+		c.mending.at = c.cfg.Sched.Now().Add(c.cfg.Mend)
+	default:
 	}
-	c.mending.ask = true
-	return true
+	return c.mending.ask
+}
+
+func (c *Client) startProbe() *diskProbe {
+	probe := &diskProbe{done: make(chan struct{})}
+	on := c.cfg.Sched
+	on.Go(func() {
+		defer close(probe.done)
+		path := filepath.Join(c.cfg.Dir, cacheFile+".probe")
+		began := on.Now()
+		err := durable.WriteFile(c.cacheFiles(), path, make([]byte, probeSize))
+		probe.passed = err == nil && on.Now().Sub(began) <= maxProbeTime
+		_ = c.cfg.Files.Remove(path)
+	})
+	return probe
+}
+
+// awaitProbe waits until no test write is running. The guard of the disk limits that time.
+func (c *Client) awaitProbe() {
+	if probe := c.mending.probe; probe != nil {
+		c.cfg.Sched.Wait(context.Background(), sched.Forever, probe.done)
+	}
 }

@@ -15,7 +15,7 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-// A server reports when it has lost contact with the cluster's leader (see syncv1.Current). The client then
+// A server reports when it lags or has lost contact with the cluster's leader (see syncv1.Current). The client then
 // asks the other servers, and moves to the first that has contact. If none has, the client stays: its
 // server still sends the data that it has, and is as likely as any other to find the leader again.
 
@@ -35,7 +35,9 @@ const (
 // that node's address.
 type movedError struct{ to string }
 
-func (movedError) Error() string { return "the server has lost contact with the cluster's leader" }
+func (movedError) Error() string {
+	return "the server lags or has lost contact with the cluster's leader"
+}
 
 // setCutOff records whether the server has lost contact with the leader.
 func (s *stream) setCutOff(cutOff bool) {

@@ -17,6 +17,7 @@ const (
 	instanceFile = "instance"
 	removedFile  = "removed"
 	cacheFile    = "snapshot.cache"
+	newCacheFile = cacheFile + ".new"
 	boundFile    = "max-staleness"
 )
 
@@ -106,8 +107,13 @@ func dropCache(files durable.Files, dir string) error {
 	if dir == "" {
 		return nil
 	}
+	// An abandoned rename must not bring a cache back. If its source cannot be removed, the rename fails too.
+	_ = files.Remove(filepath.Join(dir, newCacheFile))
 	if err := files.Remove(filepath.Join(dir, cacheFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return files.SyncFolder(dir)
+	if err := files.SyncFolder(dir); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
 }

@@ -164,7 +164,7 @@ func (c *Client) restore() error {
 		return nil
 	}
 	path := filepath.Join(c.cfg.Dir, cacheFile)
-	f, err := c.cfg.Files.Open(path, false)
+	f, err := c.unguarded.Open(path, false)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -184,7 +184,7 @@ func (c *Client) restore() error {
 		// Discard the cache, because it is older than a version that this process has acknowledged. Serving
 		// it would be wrong, whereas waiting for the control plane is only a delay.
 		_ = f.Close()
-		return dropCache(c.cfg.Files, c.cfg.Dir)
+		return dropCache(c.unguarded, c.cfg.Dir)
 	}
 	if out.set.index == 0 {
 		// Keep the file until a snapshot replaces it: it may be valid with another CA
@@ -196,7 +196,7 @@ func (c *Client) restore() error {
 		_ = f.Close()
 		return fmt.Errorf("cut cache: %w", err)
 	}
-	c.cache = &cache{envelope: c.envelope, f: c.cfg.Faults.File(f), size: out.end, base: out.base}
+	c.cache = &cache{envelope: c.envelope, f: c.disk.File(withFaults(f, c.cfg.Faults)), size: out.end, base: out.base}
 	c.set = out.set
 	updates := out.updates()
 	if c.cfg.ManualAck && len(updates) > 1 {

@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"github.com/posternhq/postern/dataplane/stagelog"
+	"github.com/posternhq/postern/internal/file/stall"
 )
 
 // apiLogFlags configure a file for the logs of APIs, in addition to postern logs.
@@ -31,5 +32,5 @@ func (f *apiLogFlags) open(stdout io.Writer) (to io.Writer, end func(), err erro
 	if err != nil {
 		return nil, nil, fmt.Errorf("--api-log: %w", err)
 	}
-	return file, func() { _ = file.Close() }, nil
+	return file, func() { _ = new(stall.Guard).Do(file.Close) }, nil
 }
