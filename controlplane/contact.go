@@ -8,6 +8,8 @@ import (
 
 	"google.golang.org/grpc/health"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
+
+	"github.com/posternhq/postern/controlplane/publish"
 )
 
 // contactCheckInterval is how often a node checks its contact with the leader when nothing
@@ -20,8 +22,8 @@ const initialContactTimeout = 5 * time.Second
 
 var errCutOff = errors.New("this node has lost the contact with the cluster's leader")
 
-// catchUpTimeout is how long a node may lag behind the leader before its clients are
-// told to use another one. Over a slow link, a large write takes some seconds.
+// catchUpTimeout is how long a node may lag behind the leader before its health service fails.
+// Over a slow link, a large write takes some seconds.
 const catchUpTimeout = 10 * time.Second
 
 // leaderContact tracks whether this node can reach the leader, by asking the leader for its current version.
@@ -117,10 +119,17 @@ func (s *Server) monitorLeaderContact(ctx context.Context) error {
 }
 
 // waitForCatchUp returns an error if this node does not reach an index in time, for example because its disk
-// hangs. Reads and writes keep waiting for the node, but edges and DNS servers should move to another one.
+// hangs. Reads and writes keep waiting for the node, but edges and DNS servers are told after publish.MaxLag to
+// move to another one.
 func (s *Server) waitForCatchUp(ctx context.Context, index uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
-	_, err := s.node.WaitIndex(ctx, index)
+	soon, cancelSoon := context.WithTimeout(ctx, publish.MaxLag)
+	defer cancelSoon()
+	_, err := s.node.WaitIndex(soon, index)
+	s.publisher.SetLagging(err != nil)
+	if err != nil {
+		_, err = s.node.WaitIndex(ctx, index)
+	}
 	return err
 }

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
@@ -87,6 +88,8 @@ type Publisher struct {
 	stopped chan struct{}
 	// cutOff is true while this node has lost contact with the leader. SetLeaderContactLost sets it.
 	cutOff atomic.Bool
+	// lagging is true while this node is more than MaxLag behind the leader. SetLagging sets it.
+	lagging atomic.Bool
 	// edges is the number of edges that share the rate limits, as last reported by the leader, or 0 if
 	// unknown.
 	edges atomic.Uint32
@@ -155,8 +158,17 @@ func (p *Publisher) Run(ctx context.Context) error {
 
 // SetLeaderContactLost records whether this node has lost contact with the leader. All clients are notified, so that
 // they can move to another node.
-func (p *Publisher) SetLeaderContactLost(cutOff bool) {
-	if p.cutOff.Swap(cutOff) == cutOff {
+func (p *Publisher) SetLeaderContactLost(cutOff bool) { p.setAndNotify(&p.cutOff, cutOff) }
+
+// MaxLag is how long a node may take to apply a committed version before its clients should prefer another node.
+const MaxLag = 2 * time.Second
+
+// SetLagging records whether this node exceeds MaxLag. Its clients then move to a node that is up to date, if they
+// reach one. New streams are still accepted, because a client may reach no other node.
+func (p *Publisher) SetLagging(lagging bool) { p.setAndNotify(&p.lagging, lagging) }
+
+func (p *Publisher) setAndNotify(flag *atomic.Bool, value bool) {
+	if flag.Swap(value) == value {
 		return
 	}
 	for _, f := range p.feeds {

@@ -226,7 +226,7 @@ func (s *subscription) sendLoop(ctx context.Context, hashes map[string][]byte) e
 		}
 	}
 	var pending, proven heartbeatConfirmation
-	// cutOff is true if the client was last told that this node has lost contact with the leader.
+	// cutOff is true if the client was last told that this node lags or has lost contact with the leader.
 	cutOff, idle := false, false
 	for tick := on.Now().Add(s.p.keepaliveInterval()); ; {
 		if err := s.stopReason(); err != nil {
@@ -256,7 +256,7 @@ func (s *subscription) sendLoop(ctx context.Context, hashes map[string][]byte) e
 			}
 			proven = pending
 		}
-		if now := s.p.cutOff.Load(); holds || now != cutOff || idle {
+		if now := s.p.cutOff.Load() || s.p.lagging.Load(); holds || now != cutOff || idle {
 			cutOff = now
 			idle = false
 			tick = on.Now().Add(s.p.keepaliveInterval())
