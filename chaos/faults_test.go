@@ -68,7 +68,7 @@ var threatened = []struct {
 	{"dns all servfail", []int{9}},
 
 	// This fault comes last, because names that change during the fault appear and disappear an hour late.
-	{"clock leader jump +1h", []int{1, 2, 14}},
+	{"clock leader jump +1h", []int{1, 2, 11, 14}},
 }
 
 // TestFaults puts one cluster of real processes under load and injects every fault in turn. That takes

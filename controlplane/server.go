@@ -276,7 +276,7 @@ func (s *Server) Run(ctx context.Context) error {
 	for _, run := range []func(context.Context) error{
 		s.splitter.Run, s.node.Run, s.publisher.Run, s.runBarrierLeadershipLoop, s.monitorLeaderContact,
 		s.runUpkeepLoop, s.runDNSChangePruneLoop, s.runServerExpiryLoop, s.objects.Run, s.runStacks, s.runSealingLoop, s.runWarningLogLoop,
-		s.runOutageExpiryLoop, s.runPlaceExpiryLoop, s.runDrainingExpiryLoop, s.runLastKnownLoop,
+		s.runOutageExpiryLoop, s.runPlaceExpiryLoop, s.runDrainingExpiryLoop, s.runLastKnownLoop, s.runDNSClockLoop,
 	} {
 		g.Go(func() error { return run(inner) })
 	}

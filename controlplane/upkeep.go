@@ -117,6 +117,27 @@ func (s *Server) runDNSChangePruneLoop(ctx context.Context) error {
 	}
 }
 
+// runDNSClockLoop keeps the DNS clock from going back with a wall clock, while this node is the leader.
+func (s *Server) runDNSClockLoop(ctx context.Context) error {
+	keeper := dnschange.NewClockKeeper(s.serviceConfig, s.newClusterQuerier())
+	log := s.cfg.Logger.With("component", "upkeep", "node", s.cfg.ID)
+	for sched.Sleep(ctx, dnschange.ClockCheckInterval) {
+		if !s.node.IsLeader() {
+			continue
+		}
+		attempt, cancel := context.WithTimeout(ctx, time.Minute)
+		skipped, err := keeper.CatchUp(attempt)
+		cancel()
+		if err != nil && ctx.Err() == nil {
+			log.Info("the DNS clock can't be advanced; retrying", "error", err)
+		}
+		if skipped > 0 {
+			log.Warn("advanced the DNS clock, because an earlier write used a clock that was ahead", "by", skipped.String())
+		}
+	}
+	return nil
+}
+
 // runUpkeepLoop does the leader's periodic work. It writes the current day into the state, which determines the
 // SigV4 signing keys that edges get. Edges thus switch keys when they receive that write, not at midnight
 // by their own clocks. runUpkeepLoop also deletes expired sessions, old API key usage, stacks that were deleted

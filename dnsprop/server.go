@@ -27,6 +27,9 @@ import (
 // serves. Many changes that arrive close together thus wake it only once.
 const minSleep = 5 * time.Millisecond
 
+// maxSleep limits the sleep until a scheduled instant, because the wall clock can jump.
+const maxSleep = time.Second
+
 // Server is a DNS server with all its authorities and resolvers.
 type Server struct {
 	cfg     Config
@@ -256,7 +259,7 @@ func (s *Server) Run(ctx context.Context) error {
 			s.mu.Lock()
 			s.retryBinding(ctx)
 			s.releaseDeletedChanges()
-			if s.zones.Load().At(s.cfg.Now()) >= s.nextEvaluation {
+			if at := s.zones.Load().At(s.cfg.Now()); at >= s.nextEvaluation || at < s.tracker.since {
 				s.updateVersions()
 			}
 			s.mu.Unlock()
@@ -308,7 +311,7 @@ func (s *Server) sleepDuration() (pause time.Duration, ok bool) {
 	if s.nextEvaluation != zone.Never {
 		var wall time.Time
 		if wall, ok = s.settings.clock.WallTimeOf(time.Unix(0, s.nextEvaluation)); ok {
-			pause = wall.Sub(s.cfg.Now())
+			pause = min(wall.Sub(s.cfg.Now()), maxSleep)
 		}
 	}
 	if left := time.Until(s.nextBindRetry); !s.nextBindRetry.IsZero() && (!ok || left < pause) {

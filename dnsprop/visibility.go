@@ -92,6 +92,12 @@ func (t *tracker) updateVersions(
 	stale func(resolver int, c *zone.Change, at int64) int64,
 	programming *prometheus.HistogramVec,
 ) (next int64) {
+	if at < t.since {
+		// The clock was set back, so the expiry times of cached answers must be read again.
+		for _, u := range t.propagating {
+			u.clearAt = slices.Repeat([]int64{u.change.Insync()}, len(u.clearAt))
+		}
+	}
 	if t.known == 0 || at < t.since || at >= t.next {
 		t.known, t.next = 0, zone.Never
 		t.limits = slices.Repeat([]uint64{math.MaxUint64}, len(t.versions))

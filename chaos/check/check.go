@@ -224,7 +224,7 @@ func (f *faultTracker) add(l history.Line) {
 				f.lastFaultStart[guarantee] = l.Call
 			}
 		}
-		if parsed, err := fault.Parse(l.Value); err == nil && (parsed.Kind == fault.Clock || DelaysDNSChanges(parsed, 0)) {
+		if parsed, err := fault.Parse(l.Value); err == nil && (parsed.Kind == fault.Clock || DelaysDNSChanges(parsed)) {
 			f.dnsDelayed = true
 		}
 	case history.Machine:

@@ -115,18 +115,9 @@ func (e *effectiveFaults) disturbedParts() partSet {
 const Quick = 10 * time.Second
 
 // DelaysDNSChanges reports whether the fault f can postpone DNS changes until long after the fault ends, or
-// forever. Such a delay is by design: a change's propagation times are fixed when it is committed. lasts is
-// the fault's duration, or 0 if that is unknown.
-func DelaysDNSChanges(f fault.Fault, lasts time.Duration) bool {
-	switch {
-	case f.Effect == fault.Jump:
-		return f.Time > 0
-	case f.Kind == fault.Clock:
-		return f.Factor > 1 && (lasts == 0 || (f.Factor-1)*lasts.Seconds() > Quick.Seconds())
-	case f.Recorded() && !f.IsOutage():
-		return f.Effect == fault.Lost || f.Effect == fault.Reorder || f.Time > Quick
-	}
-	return false
+// forever. Such a delay is by design: a change's propagation times are fixed when it is committed.
+func DelaysDNSChanges(f fault.Fault) bool {
+	return f.Recorded() && !f.IsOutage() && (f.Effect == fault.Lost || f.Effect == fault.Reorder || f.Time > Quick)
 }
 
 // disturbedParts returns the parts of the cluster that a fault can disturb. Backends are not part of the

@@ -1,9 +1,9 @@
 title: The leader's clock jumps
 description: >-
-  Elections, leases and timeouts do not depend on wall clocks. Timestamps do, but they never go
-  backwards.
+  Elections, leases and timeouts do not depend on wall clocks. DNS changes do, and propagate as
+  usual once the clock is corrected.
 steady-state-hypothesis:
-  title: Guarantees 1 and 2 are kept
+  title: Guarantees 1, 2 and 11 are kept
   probes:
   - type: probe
     name: guarantee 1
@@ -11,6 +11,9 @@ steady-state-hypothesis:
   - type: probe
     name: guarantee 2
     provider: {type: postern, guarantee: 2}
+  - type: probe
+    name: guarantee 11
+    provider: {type: postern, guarantee: 11}
 method:
 - type: action
   name: clock leader jump +1h

@@ -106,6 +106,7 @@ func (l *cluster) startNode(m *member) error {
 	p.Go(func() { n.watchLeadership(ctx) })
 	p.Go(func() { n.monitorLeaderContact(ctx) })
 	p.Go(func() { n.runExpiryLoop(ctx) })
+	p.Go(func() { n.runDNSClockLoop(ctx) })
 	return nil
 }
 
@@ -156,10 +157,16 @@ func (n *node) monitorLeaderContact(ctx context.Context) {
 	for timeout := firstContactTimeout; ; timeout = 3 * heartbeatTimeout {
 		changed := n.consensus.LeadershipChanged()
 		asking, cancel := sched.WithTimeout(ctx, n.p, timeout, nil)
-		_, err := n.consensus.LatestIndex(asking)
+		index, err := n.consensus.LatestIndex(asking)
 		cancel()
 		n.cutOff = err != nil
 		n.publisher.SetLeaderContactLost(n.cutOff)
+		if err == nil {
+			soon, cancel := sched.WithTimeout(ctx, n.p, publish.MaxLag, nil)
+			_, late := n.consensus.WaitIndex(soon, index)
+			cancel()
+			n.publisher.SetLagging(late != nil)
+		}
 		pause := contactInterval
 		if id, _ := n.consensus.Leader(); err != nil && id != "" {
 			pause /= 10
@@ -184,6 +191,23 @@ func (n *node) runExpiryLoop(ctx context.Context) {
 			_ = service.DeleteExpiredResponses(attempt, n.writes)
 		}
 		cancel()
+	}
+}
+
+// runDNSClockLoop keeps the DNS clock from going back with a wall clock, while this node is the leader.
+func (n *node) runDNSClockLoop(ctx context.Context) {
+	keeper := dnschange.NewClockKeeper(n.writes, nil)
+	for {
+		changed := n.consensus.LeadershipChanged()
+		if !n.consensus.IsLeader() {
+			n.p.Wait(ctx, sched.Forever, changed)
+			continue
+		}
+		attempt, cancel := sched.WithTimeout(ctx, n.p, time.Minute, nil)
+		// If this fails, the next attempt may succeed.
+		_, _ = keeper.CatchUp(attempt)
+		cancel()
+		n.p.Wait(ctx, dnschange.ClockCheckInterval)
 	}
 }
 

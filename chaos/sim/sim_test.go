@@ -177,9 +177,9 @@ func TestVerdictsOfFaults(t *testing.T) {
 	}{
 		{"pauses: {after: 45}, provider: {type: postern, fault: dns ns1 lag 5s, for: 5s}", 0, 11, check.Held, ""},
 		{"pauses: {after: 45}, provider: {type: postern, fault: dns all lag 48h, for: 5s}", 2, 11, check.NotExercised, "did not wait for DNS servers"},
-		{"pauses: {after: 20}, provider: {type: postern, fault: clock dns1 jump +1h, for: 10s}", 2, 9, check.NotExercised, "did not wait for DNS servers"},
+		{"pauses: {after: 20}, provider: {type: postern, fault: clock dns1 jump +1h, for: 10s}", 0, 9, check.NotExercised, ""},
 		{"pauses: {before: 5, after: 20}, provider: {type: postern, fault: clock dns1 jump -1h, for: 10s}", 0, 9, check.NotExercised, ""},
-		{"pauses: {after: 10}, provider: {type: postern, fault: clock leader rate 5, for: 10s}", 0, 11, check.NotExercised, "did not wait for DNS servers"},
+		{"pauses: {after: 10}, provider: {type: postern, fault: clock leader rate 5, for: 10s}", 0, 11, check.Held, ""},
 		{"pauses: {after: 10}, provider: {type: postern, fault: clock leader rate 1.5, for: 10s}", 0, 11, check.Held, ""},
 		{"provider: {type: postern, fault: links leader followers cut, for: 20s}", 2, 2, check.NotExercised, ""},
 		{"provider: {type: postern, cluster: pause leader}", 2, 2, check.NotExercised, ""},

@@ -9,6 +9,8 @@ import (
 
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 	"golang.org/x/sync/singleflight"
+
+	"github.com/posternhq/postern/internal/clock"
 )
 
 // Answers caches the results of authorizer functions and token verifications, keyed by a hash of the
@@ -20,8 +22,8 @@ type Answers struct {
 }
 
 type kept struct {
-	answer *Answer
-	until  time.Time
+	answer       *Answer
+	since, until time.Time
 	// version is the version of the configuration under which the answer was obtained.
 	version uint64
 }
@@ -61,7 +63,7 @@ func (a *Answers) Of(p *Plan, identity []string, f Freshness, ask func() (*Answe
 		}
 		answer, err := ask()
 		if err == nil {
-			a.keep(key, kept{answer: answer, until: f.Now.Add(p.ttl), version: f.Version})
+			a.keep(key, kept{answer: answer, since: f.Now, until: f.Now.Add(p.ttl), version: f.Version})
 		}
 		return answer, err
 	})
@@ -80,7 +82,7 @@ func (a *Answers) Has(p *Plan, identity []string, f Freshness) bool {
 }
 
 func (k kept) isFresh(f Freshness) bool {
-	return !f.Renew && f.Now.Before(k.until) && k.version >= f.MinVersion
+	return !f.Renew && f.Now.Before(k.until) && !clock.WentBack(k.since, f.Now) && k.version >= f.MinVersion
 }
 
 func (a *Answers) find(key string, f Freshness) *Answer {

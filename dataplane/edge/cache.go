@@ -144,7 +144,8 @@ func (e *Edge) serveFromCacheOrBackend(q *request) (integration.Fault, error) {
 	if fault == integration.None && w.response.Status != 0 && !w.tooLong {
 		w.response.BackendStatus = q.outgoing.BackendStatus
 		w.response.Version = q.snapshot.cacheVersion(q.snapshot.complete)
-		w.response.Until = e.cfg.Now().Add(c.TTL)
+		w.response.Since = e.cfg.Now()
+		w.response.Until = w.response.Since.Add(c.TTL)
 		e.caches.Put(q.stage.Cache, key, &w.response)
 	}
 	return fault, err
@@ -155,7 +156,7 @@ func (e *Edge) cachedResponse(q *request, key string) *stagecache.Response {
 	if q.cache.refresh {
 		return nil
 	}
-	if r := e.caches.Get(q.stage.Cache, key, q.time); r != nil && r.Version >= q.snapshot.cacheVersion(q.minIndex) {
+	if r := e.caches.Get(q.stage.Cache, key, e.cfg.Now()); r != nil && r.Version >= q.snapshot.cacheVersion(q.minIndex) {
 		return r
 	}
 	return nil

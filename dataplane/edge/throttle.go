@@ -16,7 +16,8 @@ type limiter interface {
 }
 
 func consumeRateAndQuota(e *Edge, q *request, _ *http.Request) verdict {
-	return q.checkRateAndQuota(&e.usage, q.time)
+	// The arrival time of a request that has waited for its authorizer would look like a clock that was set back.
+	return q.checkRateAndQuota(&e.usage, e.cfg.Now())
 }
 
 // transientThrottleWindow is the time within which a rate limit must recover for a dry run not to report it as a refusal.

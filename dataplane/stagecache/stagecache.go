@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/golang-lru/v2/simplelru"
+
+	"github.com/posternhq/postern/internal/clock"
 )
 
 const (
@@ -53,7 +55,8 @@ type Response struct {
 	Status int
 	Header map[string][]string
 	Body   []byte
-	Until  time.Time
+	// Since and Until are the start and the end of the TTL.
+	Since, Until time.Time
 	// Version is the version of the configuration that produced the response.
 	Version uint64
 	// BackendStatus is the status before an integration response has replaced it, or 0.
@@ -87,7 +90,7 @@ func (c *Caches) Get(s *Stage, key string, now time.Time) *Response {
 	if !ok {
 		return nil
 	}
-	if !now.Before(r.Until) {
+	if !now.Before(r.Until) || clock.WentBack(r.Since, now) {
 		in.entries.Remove(key)
 		return nil
 	}

@@ -3,6 +3,8 @@ package usage
 import (
 	"sync"
 	"time"
+
+	"github.com/posternhq/postern/internal/clock"
 )
 
 // bucket is a token bucket that holds this edge's share of a limit. Tokens are fractional, so that a share
@@ -70,6 +72,8 @@ func (b *bucket) take(limit Limit, edges int, now time.Time) bool {
 	}
 	if d := now.Sub(b.at); d > 0 {
 		b.tokens = min(b.size, b.tokens+d.Seconds()*b.rate)
+		b.at = now
+	} else if clock.WentBack(b.at, now) {
 		b.at = now
 	}
 	b.rate = rate

@@ -20,6 +20,7 @@ import (
 	"github.com/posternhq/postern/dnsprop/propagation"
 	"github.com/posternhq/postern/dnsprop/zone"
 	"github.com/posternhq/postern/internal/aws/partition"
+	"github.com/posternhq/postern/internal/clock"
 	"github.com/posternhq/postern/internal/edgehealth"
 	"github.com/posternhq/postern/internal/outage"
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
@@ -185,6 +186,7 @@ func (c Conditions) advanceTimeline(t zone.Timeline, id string, observed observa
 // change, it is noticed at the instant detected, and reaches each name server after the profile's delay. The result is
 // empty once every name server shows a recovery. Advance ignores c.Edges and c.Outages, and does not modify t.
 func (c Conditions) Advance(t zone.Timeline, id string, isHealthy bool, detected int64) zone.Timeline {
+	t = c.followClock(t)
 	// Forget the transitions that a later one has replaced at every name server.
 	for len(t) > 1 && slices.Max(t[1].Shown[:]) <= c.Now {
 		t = t[1:]
@@ -205,10 +207,32 @@ func (c Conditions) Advance(t zone.Timeline, id string, isHealthy bool, detected
 	next := zone.Transition{Healthy: isHealthy}
 	if !c.AtOnce {
 		event := fmt.Sprint(id, next.Healthy)
+		next.Recorded = c.Now
 		next.Detected = detected
 		for a := range next.Shown {
 			next.Shown[a] = max(next.Detected+int64(c.Profile.HealthDelay(c.Seed, event, a)), last.Shown[a])
 		}
 	}
 	return append(slices.Clip(t), next)
+}
+
+// followClock moves a timeline back if the clock was set back after its last transition. That transition would
+// otherwise lie in the future, and hold up all later transitions.
+func (c Conditions) followClock(t zone.Timeline) zone.Timeline {
+	if len(t) == 0 {
+		return t
+	}
+	step := t[len(t)-1].Recorded - c.Now
+	if step <= int64(clock.SetBackThreshold) {
+		return t
+	}
+	t = slices.Clone(t)
+	for i := range t {
+		t[i].Recorded -= step
+		t[i].Detected -= step
+		for a := range t[i].Shown {
+			t[i].Shown[a] -= step
+		}
+	}
+	return t
 }

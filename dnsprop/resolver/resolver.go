@@ -131,20 +131,16 @@ func (r *Resolver) Install(vpc VPC) {
 	r.rules.Store(next)
 }
 
-// clockSetBackThreshold is the smallest backward step that counts as setting the clock back. Routine time synchronization
-// makes smaller steps.
-const clockSetBackThreshold = time.Second
-
 // checkClock empties the caches if the clock was set back, because their answers would otherwise outlive
 // their TTLs. It returns the wall-clock time. The caller must not hold a cache's lock.
 func (r *Resolver) checkClock() time.Time {
 	seen := r.lastWallTime.Load()
 	now := r.cfg.Now()
 	passed := time.Duration(now.UnixNano() - seen)
-	if passed < -clockSetBackThreshold {
+	if passed < -clock.SetBackThreshold {
 		r.Flush()
 	}
-	if passed.Abs() > clockSetBackThreshold {
+	if passed.Abs() > clock.SetBackThreshold {
 		r.lastWallTime.Store(now.UnixNano())
 	}
 	return now

@@ -10,7 +10,9 @@ import (
 
 // Transition is a change of the health of a network interface, an alias target or a health check.
 type Transition struct {
-	Healthy bool
+	// Recorded is the DNS time at which the transition was scheduled.
+	Recorded int64
+	Healthy  bool
 	// Detected is the instant at which the change is noticed, and Shown holds the instants at which each name server
 	// learns of it.
 	Detected int64

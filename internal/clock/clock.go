@@ -61,3 +61,10 @@ func Adjust(jump time.Duration, rate float64) {
 	}
 	adjusted.Store(w)
 }
+
+// SetBackThreshold is the smallest step that counts as setting a clock back. Smaller differences arise from the
+// regular synchronization of clocks, and between the readings of concurrent requests.
+const SetBackThreshold = time.Second
+
+// WentBack reports whether the clock was set back between two readings.
+func WentBack(earlier, now time.Time) bool { return earlier.Sub(now) > SetBackThreshold }

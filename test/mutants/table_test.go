@@ -35,6 +35,7 @@ const (
 	boundedCut   = "0s links edge2 nodes cut for 8s"
 	edgeRestarts = "1s links edge1 nodes cut for 6s, 500ms process edge1 kill for 500ms"
 	outage       = "1s process nodes kill for 8s, 500ms process edge1 kill for 500ms"
+	clockAhead   = "0s clock leader jump +1h for 3s"
 	dnsCut       = "0s links dns1 nodes cut for 2s"
 	longDNSCut   = "0s links dns1 nodes cut for 6s"
 	oldSnapshots = "0s snapshots edge1 old for 4s"
@@ -80,6 +81,7 @@ var mutations = []mutation{
 	{"keep-removed-names", "goes on answering for removed names", 9, none, ""},
 	{"ttl-off-by-one", "keeps an answer one second longer than its TTL", 9, none, ""},
 	{"ttl-restarts", "keeps an answer for as long as clients ask for it", 9, none, ""},
+	{"dns-clock-goes-back", "holds up DNS changes after a clock that was ahead is corrected", 11, clockAhead, ""},
 	{"dns-stays-away", "stops following the control plane when a DNS server loses its stream", 11, dnsCut, ""},
 
 	{"association-is-permission", "admits no call of a private API that has no associated endpoint", 10, none, ""},
