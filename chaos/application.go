@@ -7,6 +7,7 @@ import (
 
 	"github.com/posternhq/postern/chaos/application"
 	"github.com/posternhq/postern/chaos/check"
+	"github.com/posternhq/postern/chaos/measure"
 	"github.com/posternhq/postern/chaos/report"
 	"github.com/posternhq/postern/chaos/runner"
 	"github.com/posternhq/postern/internal/evidence"
@@ -49,6 +50,14 @@ func RunOnApplication(ctx context.Context, app *application.Application, cfg Con
 	cfg.Judged.AddEvidence = func(result *evidence.Result) { app.AddEvidence(result, trial.Recovery) }
 	result := newResult(cfg.Experiment, journal, []check.Verdict{}, cfg.Judged)
 	result.Recovery = trial.Recovery
+	measures := &measure.Set{Epoch: trial.Start()}
+	for line, err := range HistoryIn(cfg.Out)() {
+		if err != nil {
+			return nil, err
+		}
+		measures.Add(line)
+	}
+	result.Summary = measures.Summary(journal.FaultSteps())
 	return result, result.Write(cfg.Out, report.Input{
 		Title:       cfg.Experiment.Title,
 		Description: cfg.Experiment.Description,

@@ -17,7 +17,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc/credentials/insecure"
@@ -28,11 +27,10 @@ import (
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/lab"
-	"github.com/posternhq/postern/chaos/leadership"
 	"github.com/posternhq/postern/chaos/load"
+	"github.com/posternhq/postern/chaos/measure"
 	"github.com/posternhq/postern/chaos/report"
 	"github.com/posternhq/postern/chaos/runner"
-	"github.com/posternhq/postern/chaos/staleness"
 	"github.com/posternhq/postern/chaos/usertraffic"
 	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/deploy/processes"
@@ -93,6 +91,7 @@ const (
 	journalFile    = "journal.json"
 	verdictsFile   = "verdicts.json"
 	stalenessFile  = "staleness.json"
+	effectsFile    = "faults.json"
 	leadershipFile = "leadership.json"
 	ExperimentFile = "experiment.yaml"
 	ReportFile     = "report.html"
@@ -110,6 +109,18 @@ func AwaitProgress(ctx context.Context, clock sched.Scheduler, checkers *check.C
 	}
 }
 
+// AwaitPeriodAfter lets the load run until the period after each fault is long enough to be measured.
+func AwaitPeriodAfter(ctx context.Context, clock sched.Scheduler, measures *measure.Set, journal *runner.Journal) {
+	for _, f := range measures.Faults(journal.FaultSteps()) {
+		if after, found := f.Periods[experiment.PeriodAfter]; found {
+			elapsed := time.Duration(measures.Offset(clock.Now())-after.From) * time.Microsecond
+			if elapsed < runner.MinTimeAfter {
+				sched.Pause(ctx, clock, runner.MinTimeAfter-elapsed)
+			}
+		}
+	}
+}
+
 // warmUp is how long the client traffic runs before the experiment's first activity.
 const warmUp = time.Second
 
@@ -119,10 +130,8 @@ type Result struct {
 	Journal  *runner.Journal
 	Verdicts []check.Verdict
 	Outcome  verdict.Outcome
-	// Staleness does not affect Outcome, except through the experiment's probes.
-	Staleness staleness.Summary
-	// Leadership lists the Raft terms, and the periods in which writes stopped.
-	Leadership leadership.Summary
+	// Summary does not affect Outcome, except through the experiment's probes.
+	measure.Summary
 	// Recovery is the last measurement of the experiment's client, or nil.
 	Recovery *application.Recovery
 }
@@ -160,13 +169,13 @@ type clusterUnderTest struct {
 	network  *networkWatch
 }
 
-// CallStats implements runner.Cluster.
-func (s clusterUnderTest) CallStats(of string) calls.Stats {
-	if !strings.HasPrefix(of, calls.Own) {
-		return s.calls.StatsOf(of, s.recorder.InFlight()...)
+// CallStats implements runner.Observer.
+func (s clusterUnderTest) CallStats(of string, in calls.Window) calls.Stats {
+	if !calls.IsUserGroup(of) {
+		return s.calls.StatsIn(of, in, s.recorder.InFlight()...)
 	}
 	s.users.RecordFinishedRequests(context.Background())
-	return s.calls.StatsOf(of, s.users.InFlight()...)
+	return s.calls.StatsIn(of, in, s.users.InFlight()...)
 }
 
 // startRecordingUserTraffic starts to record the user's requests. If a probe measures them,
@@ -194,7 +203,7 @@ func (s clusterUnderTest) startRecordingUserTraffic(ctx context.Context, e *expe
 	}
 }
 
-// GuaranteeHolds implements runner.Cluster.
+// GuaranteeHolds implements runner.Observer.
 func (s clusterUnderTest) GuaranteeHolds(_ context.Context, guarantee int) (bool, any, error) {
 	v := s.checkers.Verdict(guarantee)
 	return v.Result != check.Violated, v, nil
@@ -227,6 +236,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	shown.measures.Epoch = record.Epoch()
 	cluster, err := lab.Open(cfg.Cluster, record)
 	if err == nil {
 		shown.recorder = record
@@ -240,13 +250,13 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 		return nil, errors.Join(err, record.Close())
 	}
 	defer conn.Close()
-	network := newNetworkWatch(cfg.Experiment, adminv1.NewAdminClient(conn), &shown.calls)
+	network := newNetworkWatch(cfg.Experiment, adminv1.NewAdminClient(conn), &shown.measures.Calls)
 	asked, ask := context.WithCancelCause(ctx)
 	defer ask(nil)
 	stop := shown.start(ctx, ask)
 	defer stop()
 	users := usertraffic.NewWatcher(record, cluster.EdgeAdminAddresses)
-	journal, err := runWithLoad(ctx, asked, cfg, clusterUnderTest{cluster, judges, &shown.calls, record, users, network}, shown)
+	journal, err := runWithLoad(ctx, asked, cfg, clusterUnderTest{cluster, judges, &shown.measures.Calls, record, users, network}, shown)
 	if err := errors.Join(err, record.Close()); err != nil {
 		return nil, err
 	}
@@ -255,12 +265,11 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	}
 	cfg.Judged.Accept = cfg.Accept
 	traffic.AddUnfinished(users.Unfinished())
-	traffic.ForgetFailures(shown.calls.BackendFailures())
+	traffic.ForgetFailures(shown.measures.Calls.BackendFailures())
 	cfg.Judged.Traffic = traffic.Coverage(record.Epoch())
 	cfg.Judged.Traffic.Stalls = network.stalls
 	result := JudgeRun(cfg.Experiment, journal, judges, cfg.Judged)
-	result.Staleness = shown.staleness.Summary()
-	result.Leadership = shown.leadership.Summary()
+	result.Summary = shown.measures.Summary(journal.FaultSteps())
 	stop()
 	shown.sendFinalReport(ctx, result)
 	page := shown.reportInput()
@@ -276,11 +285,9 @@ func runWithLoad(ctx, asked context.Context, cfg Config, s clusterUnderTest, sho
 	defer stop()
 	go s.RefreshMembersLoop(following)
 	var clients *load.Load
-	var tracker *staleness.Tracker
 	loaded := make(chan error, 1)
 	if cfg.Rate > 0 {
 		go s.WatchCrashedNodes(following)
-		tracker = &shown.staleness
 		roots, err := s.RootCAs()
 		if err != nil {
 			return nil, err
@@ -317,7 +324,9 @@ func runWithLoad(ctx, asked context.Context, cfg Config, s clusterUnderTest, sho
 		Experiment:  cfg.Experiment,
 		Variables:   cfg.Variables,
 		Cluster:     s,
-		Staleness:   tracker,
+		Observer:    s,
+		Measures:    &shown.measures,
+		HasLoad:     clients != nil,
 		Watch:       cfg.Watch,
 		Changed:     shown.setJournal,
 		Inside:      s.VPCAccess(cfg.Binary),
@@ -334,6 +343,7 @@ func runWithLoad(ctx, asked context.Context, cfg Config, s clusterUnderTest, sho
 	complete := err == nil && journal.Stopped == nil && !(journal.Deviated && cfg.Experiment.Runtime.FailFast)
 	if clients != nil && complete {
 		AwaitProgress(following, sched.Goroutines{}, s.checkers)
+		AwaitPeriodAfter(following, sched.Goroutines{}, &shown.measures, journal)
 	}
 	stop()
 	if clients != nil {
@@ -407,6 +417,7 @@ func (r *Result) Write(out string, page report.Input) error {
 		journalFile:    journal,
 		verdictsFile:   r.Verdicts,
 		stalenessFile:  r.Staleness,
+		effectsFile:    r.Effects,
 		leadershipFile: r.Leadership,
 	}
 	for name, value := range files {
@@ -425,7 +436,7 @@ func (r *Result) Write(out string, page report.Input) error {
 	page.Journal = r.Journal
 	page.Verdicts = r.Verdicts
 	page.Outcome = r.Outcome
-	page.Staleness = r.Staleness
+	page.Summary = r.Summary
 	page.Lines = HistoryIn(out)
 	return errors.Join(report.Write(file, page), file.Close())
 }

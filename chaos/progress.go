@@ -10,10 +10,9 @@ import (
 
 	"github.com/posternhq/postern/chaos/calls"
 	"github.com/posternhq/postern/chaos/history"
-	"github.com/posternhq/postern/chaos/leadership"
+	"github.com/posternhq/postern/chaos/measure"
 	"github.com/posternhq/postern/chaos/report"
 	"github.com/posternhq/postern/chaos/runner"
-	"github.com/posternhq/postern/chaos/staleness"
 	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/deploy/processes"
 )
@@ -30,12 +29,10 @@ type Now struct {
 
 // progressReporter reports the progress of a run to the terminal and to the cluster's console.
 type progressReporter struct {
-	cfg        Config
-	recorder   *history.Recorder
-	cluster    *processes.Client
-	calls      calls.Tally
-	staleness  staleness.Tracker
-	leadership leadership.Tracker
+	cfg      Config
+	recorder *history.Recorder
+	cluster  *processes.Client
+	measures measure.Set
 
 	mu      sync.Mutex
 	journal runner.Journal
@@ -56,12 +53,10 @@ const (
 
 // addLine is called with each new line of the history.
 func (l *progressReporter) addLine(line history.Line) {
-	l.calls.Add(line)
-	l.staleness.Add(line)
-	l.leadership.Add(line)
+	l.measures.Add(line)
 	if line.Kind == history.Leader {
 		// The tracker decides whether a failed sample means that there is no leader.
-		leader := l.leadership.Leader()
+		leader := l.measures.Leadership.Leader()
 		l.mu.Lock()
 		l.leader = leader
 		l.mu.Unlock()
@@ -119,8 +114,8 @@ func (l *progressReporter) reportLoop(ctx context.Context, over <-chan struct{},
 			left = 0
 		}
 		if l.cfg.Now != nil {
-			all := l.calls.StatsOf(calls.All)
-			own := l.calls.StatsOf(calls.Own)
+			all := l.measures.Calls.StatsOf(calls.All)
+			own := l.measures.Calls.StatsOf(calls.Own)
 			all.Calls += own.Calls
 			all.Failed += own.ErrorCount()
 			old := &before[n%windowSeconds]
@@ -155,7 +150,7 @@ func (l *progressReporter) totalPauses() (all time.Duration) {
 func (l *progressReporter) renderRunningReport(j *runner.Journal, so verdict.Outcome) []byte {
 	in := l.reportInput()
 	in.Journal, in.Outcome = j, so
-	in.Staleness = l.staleness.Summary()
+	in.Summary = l.measures.Summary(j.FaultSteps())
 	return renderFragment(in)
 }
 
@@ -188,7 +183,7 @@ func (l *progressReporter) sendFinalReport(ctx context.Context, r *Result) {
 	in.Journal = r.Journal
 	in.Verdicts = r.Verdicts
 	in.Outcome = r.Outcome
-	in.Staleness = r.Staleness
+	in.Summary = r.Summary
 	l.sendStatus(ctx, processes.Experiment{Page: renderFragment(in)})
 }
 

@@ -9,7 +9,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/posternhq/postern/chaos/calls"
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/runner"
 	"github.com/posternhq/postern/internal/fault"
@@ -165,11 +164,3 @@ func (t *Trial) recordRequests() {
 func (*Trial) ControlProcesses(context.Context, string, fault.Targets) ([]string, error) {
 	return nil, errors.ErrUnsupported
 }
-
-// GuaranteeHolds implements runner.Cluster.
-func (*Trial) GuaranteeHolds(context.Context, int) (bool, any, error) {
-	return false, nil, errors.ErrUnsupported
-}
-
-// CallStats implements runner.Cluster.
-func (*Trial) CallStats(string) calls.Stats { return calls.Stats{} }

@@ -11,12 +11,11 @@ import (
 	"github.com/posternhq/postern/chaos/history"
 )
 
-// Latencies are counted in histogram buckets, each 10% larger than the previous bucket, so memory use does
-// not grow with the length of a run. The last bucket is at 10 minutes.
+// Latencies are counted in histogram buckets, each 2% larger than the previous bucket. The last bucket is at 10 minutes.
 const (
 	firstBucket  = 100 * time.Microsecond
-	bucketGrowth = 1.1
-	bucketCount  = 165
+	bucketGrowth = 1.02
+	bucketCount  = 790
 )
 
 // Stats summarizes the requests of a set of clients.
@@ -25,14 +24,17 @@ type Stats struct {
 	// Waiting is the age of the oldest request that is still in flight. Such requests are not counted.
 	Waiting time.Duration
 	// Readings is nil unless some of the user's requests may be a backend's.
-	Readings  *Readings
-	latencies [bucketCount]uint32
+	Readings *Readings
+	// unanswered counts the failed requests that had no response.
+	unanswered int
+	latencies  [bucketCount]uint32
 }
 
 func (s *Stats) merge(other Stats) {
 	s.Calls += other.Calls
 	s.Refused += other.Refused
 	s.Failed += other.Failed
+	s.unanswered += other.unanswered
 	for i, n := range other.latencies {
 		s.latencies[i] += n
 	}
@@ -58,18 +60,21 @@ const userRequestTimeout = 30 * time.Second
 // Add counts a request. A request without a response counts as slower than RequestTimeout, even if the connection
 // was refused at once, so that failures do not improve the latency. A line with a Status has a response, and counts
 // with its real duration.
-func (s *Stats) Add(l history.Line) {
+func (s *Stats) Add(l history.Line) { s.addSample(sampleOf(l)) }
+
+func (s *Stats) addSample(sample Sample) {
 	s.Calls++
-	took := l.Duration()
-	switch l.Outcome {
-	case history.OK:
-	case history.Refused:
+	took := sample.Latency()
+	switch sample.result {
+	case succeeded:
+	case refused:
 		s.Refused++
-	default:
+	case failed:
 		s.Failed++
-		if l.Status == 0 {
-			took = max(took, RequestTimeout)
-		}
+	case unanswered:
+		s.Failed++
+		s.unanswered++
+		took = max(took, RequestTimeout)
 	}
 	step := math.Ceil(math.Log(max(float64(took)/float64(firstBucket), 1)) / math.Log(bucketGrowth))
 	s.latencies[min(int(step), bucketCount-1)]++
@@ -85,6 +90,11 @@ func (s *Stats) Quantile(part float64) time.Duration {
 		}
 	}
 	return 0
+}
+
+// IsUnansweredAt reports whether less than the given fraction of the requests had a response.
+func (s *Stats) IsUnansweredAt(part float64) bool {
+	return float64(s.Calls-s.unanswered) < part*float64(s.Calls)
 }
 
 // ErrorCount returns how many requests failed or were refused. The load sends no request that should be
@@ -116,6 +126,12 @@ const All = "all"
 // Own is the name that selects the requests of the user's own clients.
 const Own = "own"
 
+// Writes is the name that selects the write requests to the nodes.
+const Writes = "writes"
+
+// IsUserGroup reports whether a name selects only requests of the user.
+func IsUserGroup(name string) bool { return strings.HasPrefix(name, Own) }
+
 // IsEdge reports whether a name selects a single edge.
 func IsEdge(name string) bool { return name != history.Edges && RoleOf(name) == history.Edges }
 
@@ -144,7 +160,7 @@ func groupsOf(l history.Line) []string {
 	}
 	switch l.Kind {
 	case history.Write, history.Once:
-		names = append(names, "writes")
+		names = append(names, Writes)
 	case history.Read, history.List:
 		names = append(names, "reads")
 	}
@@ -154,7 +170,7 @@ func groupsOf(l history.Line) []string {
 // Tally counts the requests so far, by process and by role. It is safe for concurrent use.
 type Tally struct {
 	mu      sync.Mutex
-	byGroup map[string]*Stats
+	byGroup requestLogs[string]
 	users   userRequests
 }
 
@@ -170,29 +186,28 @@ func (t *Tally) Add(l history.Line) {
 		return
 	}
 	for _, name := range groupsOf(l) {
-		if t.byGroup == nil {
-			t.byGroup = map[string]*Stats{}
-		}
-		if t.byGroup[name] == nil {
-			t.byGroup[name] = &Stats{}
-		}
-		t.byGroup[name].Add(l)
+		t.byGroup.add(name, sampleOf(l))
 	}
 }
 
 // StatsOf returns the statistics of a process or a role. The argument waiting lists all requests in flight.
-func (t *Tally) StatsOf(name string, waiting ...history.Line) (s Stats) {
+func (t *Tally) StatsOf(name string, waiting ...history.Line) Stats {
+	return t.StatsIn(name, Window{}, waiting...)
+}
+
+// StatsIn is like StatsOf, for the requests of a window.
+func (t *Tally) StatsIn(name string, w Window, waiting ...history.Line) (s Stats) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if known := t.byGroup[name]; known != nil {
-		s = *known
+	if log := t.byGroup[name]; log != nil {
+		s = log.statsIn(w)
 	}
-	if strings.HasPrefix(name, Own) {
-		s = t.users.statsOf(name, waiting)
+	if IsUserGroup(name) {
+		s = t.users.statsOf(name, w, waiting)
 	}
 	for _, l := range waiting {
 		switch {
-		case !IsCountedCall(l) || !slices.Contains(groupsOf(l), name):
+		case !IsCountedCall(l) || !slices.Contains(groupsOf(l), name) || !w.Contains(sampleOf(l)):
 		case l.Kind == history.UserRequest && l.Duration() > userRequestTimeout:
 			s.Add(l)
 			if s.Readings != nil {

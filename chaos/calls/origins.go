@@ -2,7 +2,7 @@ package calls
 
 import (
 	"cmp"
-	"maps"
+	"iter"
 	"slices"
 
 	"github.com/posternhq/postern/chaos/history"
@@ -43,7 +43,7 @@ type userRequests struct {
 	backends map[Address]bool
 	// recent holds the latest requests, and settled and backendFailures describe the earlier ones.
 	recent          []history.Line
-	settled         map[share]Stats
+	settled         requestLogs[share]
 	backendFailures []int64
 }
 
@@ -52,14 +52,12 @@ func (u *userRequests) add(l history.Line) {
 	if len(u.recent) < maxRecent {
 		return
 	}
-	u.settled, u.backendFailures = u.count(maxRecent/2, nil)
+	u.backendFailures = u.count(&u.settled, maxRecent/2, nil)
 	u.recent = slices.Delete(u.recent, 0, maxRecent/2)
 }
 
-// count returns the settled counts with the first n recent requests added.
-func (u *userRequests) count(n int, inFlight []history.Line) (shares map[share]Stats, backendFailures []int64) {
-	shares = map[share]Stats{}
-	maps.Copy(shares, u.settled)
+// count adds the first n recent requests to shares. It returns the failures of backends up to those requests.
+func (u *userRequests) count(shares *requestLogs[share], n int, inFlight []history.Line) (backendFailures []int64) {
 	backendFailures = slices.Clone(u.backendFailures)
 	for i, origin := range u.originsOf(slices.Concat(u.recent, inFlight))[:n] {
 		l := u.recent[i]
@@ -70,11 +68,25 @@ func (u *userRequests) count(n int, inFlight []history.Line) (shares map[share]S
 		case origin == fromBackend && l.Outcome != history.OK && len(backendFailures) < maxRecent:
 			backendFailures = append(backendFailures, l.Return)
 		}
-		s := shares[key]
-		s.Add(l)
-		shares[key] = s
+		shares.add(key, sampleOf(l))
 	}
-	return shares, backendFailures
+	return backendFailures
+}
+
+// logsOf yields the requests of a group, without those that are known to be a backend's. A share can occur twice.
+func (u *userRequests) logsOf(group string, inFlight []history.Line) iter.Seq2[share, *requestLog] {
+	var recent requestLogs[share]
+	u.count(&recent, len(u.recent), inFlight)
+	return func(yield func(share, *requestLog) bool) {
+		for _, shares := range []requestLogs[share]{u.settled, recent} {
+			for key, log := range shares {
+				isSelected := key.origin != fromBackend && (group == Own || group == UserGroupOf(key.edge))
+				if isSelected && !yield(key, log) {
+					return
+				}
+			}
+		}
+	}
 }
 
 func (u *userRequests) originsOf(lines []history.Line) []origin {
@@ -131,14 +143,16 @@ func (p *possibleCauses) endExcept(m method) int64 {
 }
 
 // statsOf returns the statistics of a group, without the requests that are known to be a backend's.
-func (u *userRequests) statsOf(group string, inFlight []history.Line) (all Stats) {
-	shares, _ := u.count(len(u.recent), inFlight)
+func (u *userRequests) statsOf(group string, w Window, inFlight []history.Line) (all Stats) {
+	shares := map[share]Stats{}
+	for key, log := range u.logsOf(group, inFlight) {
+		s := log.statsIn(w)
+		s.merge(shares[key])
+		shares[key] = s
+	}
 	var certain Stats
 	var uncertain []Stats
 	for key, s := range shares {
-		if key.origin == fromBackend || group != Own && group != UserGroupOf(key.edge) {
-			continue
-		}
 		all.merge(s)
 		if key.origin == fromClient {
 			certain.merge(s)
@@ -177,6 +191,5 @@ func (t *Tally) SetBackends(addresses map[Address]bool) {
 func (t *Tally) BackendFailures() []int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	_, failures := t.users.count(len(t.users.recent), nil)
-	return failures
+	return t.users.count(&requestLogs[share]{}, len(t.users.recent), nil)
 }

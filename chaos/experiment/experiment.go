@@ -177,6 +177,12 @@ type Postern struct {
 	Staleness *Staleness
 	// Recovery makes this activity a probe that measures how long the experiment's Client needs to recover.
 	Recovery bool
+	// CallRecovery makes a probe of Calls return the time that the requests needed to recover from a fault.
+	CallRecovery bool
+	// Period limits a measurement to the time before, during or after the fault of the step named Step, or of each fault if Step
+	// is empty. If Period is empty, the measurement covers the whole run so far.
+	Period Period
+	Step   string
 }
 
 // Operations lists the operations that an action can apply to cluster processes and to programs.

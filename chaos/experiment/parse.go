@@ -157,6 +157,7 @@ func (p *parser) parseExperiment(v *document.Value) *Experiment {
 	p.checkSettingRefs(e)
 	if len(p.errs) == 0 {
 		p.checkClientSteps(e)
+		p.checkPeriods(e)
 	}
 	return e
 }

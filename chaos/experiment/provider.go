@@ -150,12 +150,18 @@ func (p *parser) parsePosternProvider(v *document.Value, a *Activity) *Postern {
 	}
 	p.parseStrictMap(v, "a provider of type postern", keyParsers{
 		"type": nil, "secrets": nil, "configuration": nil,
-		"for": p.durationParser(&out.For, "for"),
+		"for":    p.durationParser(&out.For, "for"),
+		"period": func(v *document.Value) { p.parsePeriod(v, out) },
 		"recovery": one("recovery", func(v *document.Value) {
-			if v.Text != "client" {
-				p.errorf(v, "recovery %q: must be client", v.Text)
+			switch whose := strings.TrimSpace(v.Text); {
+			case whose == "client":
+				out.Recovery = true
+			case isRequestGroup(whose):
+				out.Calls = whose
+				out.CallRecovery = true
+			default:
+				p.errorf(v, "recovery %q: must be client, or whose requests, such as writes, edges, dns or own", v.Text)
 			}
-			out.Recovery = true
 		}),
 		"fault": one("fault", func(v *document.Value) {
 			var err error

@@ -23,7 +23,7 @@ const Revoked = "revoked"
 func (p *Postern) IsMeasurement() bool { return p.Calls != "" || p.Staleness != nil || p.Recovery }
 
 // IsErrorRate reports whether the activity returns a percentage. The other measurements return milliseconds.
-func (p *Postern) IsErrorRate() bool { return p.Calls != "" && p.Quantile == 0 }
+func (p *Postern) IsErrorRate() bool { return p.Calls != "" && p.Quantile == 0 && !p.CallRecovery }
 
 // parseStalenessProbe parses the value of a staleness probe, such as "edges p99".
 func (p *parser) parseStalenessProbe(v *document.Value) *Staleness {

@@ -161,7 +161,7 @@ func (p *parser) checkBounds(v *document.Value, probe *Postern) {
 	if low, high, ok := asBounds(list); ok && low > high {
 		p.errorf(v, "the lower bound must come first: write [%s, %s]", v.Items[1].Text, v.Items[0].Text)
 	}
-	if probe.Recovery {
+	if probe.Recovery || probe.CallRecovery {
 		// checkRecoveryTolerance has stricter rules.
 		return
 	}

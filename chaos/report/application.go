@@ -30,7 +30,7 @@ const requestsPerColumn = 4
 // newAvailabilityChart returns nil if a history has no request of the user. The recovery may be nil. The axis is on the
 // DNS clock, unless dnsSpeed is 0.
 func newAvailabilityChart(c *historySummary, recovery *application.Recovery, dnsSpeed float64) *availabilityChart {
-	cells := c.roles[userRequests]
+	cells := c.userCells
 	if cells == nil {
 		return nil
 	}

@@ -16,9 +16,6 @@ import (
 // cellCount is the number of intervals on the time axis. For a run of an hour, each is 12 seconds long.
 const cellCount = 300
 
-// userRequests is the role under which the user's own requests are counted.
-const userRequests = "your requests"
-
 // span is a part of the time axis, in microseconds.
 type span struct {
 	from, to  int64
@@ -46,9 +43,9 @@ type historySummary struct {
 	faults     []span
 	leadership leadership.Summary
 	endpoints  map[string]*processStats
-	// roles contains the request statistics of each role (nodes, edges, DNS servers) for each interval of
-	// the time axis.
-	roles map[string]*[cellCount]calls.Stats
+	requests   calls.Tally
+	// userCells holds the user's requests for each interval of the time axis. It is nil if there are none.
+	userCells *[cellCount]calls.Stats
 	// places holds, for each edge and DNS server, when it reached each version. newest holds when clients
 	// received the acknowledgment of each new highest version.
 	places  map[string][]versionChange
@@ -67,7 +64,7 @@ type versionChange struct {
 // to until.
 func summarizeHistory(lines func() iter.Seq2[history.Line, error], until time.Duration) (*historySummary, error) {
 	c := &historySummary{
-		length: max(until.Microseconds(), 1), endpoints: map[string]*processStats{}, roles: map[string]*[cellCount]calls.Stats{},
+		length: max(until.Microseconds(), 1), endpoints: map[string]*processStats{},
 		places: map[string][]versionChange{}, names: map[string][]span{}, machine: map[string]*[cellCount]float64{},
 	}
 	for l, err := range lines() {
@@ -77,15 +74,13 @@ func summarizeHistory(lines func() iter.Seq2[history.Line, error], until time.Du
 		c.length = max(c.length, l.Return)
 	}
 	open := map[string]int{}
-	var leaders leadership.Tracker
 	for l, err := range lines() {
 		if err != nil {
 			return nil, err
 		}
 		c.addLine(l, open)
-		leaders.Add(l)
+		c.requests.Add(l)
 	}
-	c.leadership = leaders.Summary()
 	for _, e := range c.endpoints {
 		e.endOutage(e.lastAt)
 	}
@@ -145,10 +140,12 @@ func (c *historySummary) addDNSAnswer(l history.Line) {
 
 func (c *historySummary) addRequest(l history.Line) {
 	name := l.Target
-	roleName := calls.RoleOf(l.Target)
 	if l.Kind == history.UserRequest {
 		name = "your requests at " + l.Target
-		roleName = userRequests
+		if c.userCells == nil {
+			c.userCells = &[cellCount]calls.Stats{}
+		}
+		c.userCells[c.cellIndex(l.Call)].Add(l)
 	}
 	e := c.endpoints[name]
 	if e == nil {
@@ -158,16 +155,10 @@ func (c *historySummary) addRequest(l history.Line) {
 	if !e.begun {
 		e.begun, e.lastSuccess = true, l.Call
 	}
-	role := c.roles[roleName]
-	if role == nil {
-		role = &[cellCount]calls.Stats{}
-		c.roles[roleName] = role
-	}
 	// Assign the request to the interval in which it started, so that a hanging request shows as a failure
 	// from its beginning.
 	cell := c.cellIndex(l.Call)
 	e.Add(l)
-	role[cell].Add(l)
 	e.lastAt = max(e.lastAt, l.Return)
 	switch at := &e.cells[cell]; l.Outcome {
 	case history.OK:

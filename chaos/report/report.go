@@ -25,8 +25,8 @@ import (
 	"github.com/posternhq/postern/chaos/check"
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/leadership"
+	"github.com/posternhq/postern/chaos/measure"
 	"github.com/posternhq/postern/chaos/runner"
-	"github.com/posternhq/postern/chaos/staleness"
 	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/controlplane/console"
 	"github.com/posternhq/postern/deploy/processes"
@@ -44,9 +44,9 @@ type Input struct {
 	Lines    func() iter.Seq2[history.Line, error]
 	Verdicts []check.Verdict
 	// Journal may be nil.
-	Journal   *runner.Journal
-	Outcome   verdict.Outcome
-	Staleness staleness.Summary
+	Journal *runner.Journal
+	Outcome verdict.Outcome
+	measure.Summary
 	// Recovery and DNSSpeed are set only if the experiment has a client.
 	Recovery *application.Recovery
 	DNSSpeed float64
@@ -59,7 +59,9 @@ var templateFiles embed.FS
 
 var pageTemplates = sync.OnceValue(func() *template.Template {
 	return template.Must(template.New("").Funcs(template.FuncMap{
-		"style": func() template.CSS { return template.CSS(console.Style()) },
+		"style":   func() template.CSS { return template.CSS(console.Style()) },
+		"class":   func(r verdict.Result) string { return cssClassOf(r.Status()) },
+		"columns": func() []string { return measure.Columns },
 		"short": func(d time.Duration) string {
 			if d < 10*time.Millisecond {
 				return d.Round(10 * time.Microsecond).String()
@@ -95,7 +97,8 @@ type page struct {
 	Availability   *availabilityChart
 	Timeline       *timeline
 	Visibility     *visibilityChart
-	Leadership     leadership.Summary
+	// FocusCharts shows what the experiment asked or what failed, and OtherCharts the remaining services.
+	FocusCharts, OtherCharts []template.HTML
 	// Terms contains the last rows of Leadership, and MoreTerms counts the earlier rows.
 	Terms          []leadership.Row
 	MoreTerms      int
@@ -147,13 +150,14 @@ func renderTemplate(w io.Writer, part string, in Input) error {
 	if err != nil {
 		return err
 	}
+	c.leadership = in.Leadership
 	p.Length = formatOffset(c.length)
 	p.Timeline = &timeline{length: c.length, link: p.logLinkAt}
 	drawTimeline(c, activityRows(p.Timeline, all), p.Timeline)
 	p.Activities, p.MoreActivities = selectShownActivities(all)
 	p.Availability = newAvailabilityChart(c, in.Recovery, in.DNSSpeed)
 	p.groupFindings(c)
-	p.Leadership = c.leadership
+	p.drawCharts(c)
 	terms := c.leadership.Rows()
 	p.MoreTerms = max(len(terms)-maxBars, 0)
 	p.Terms = terms[p.MoreTerms:]

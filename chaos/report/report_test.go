@@ -13,6 +13,7 @@ import (
 	"github.com/posternhq/postern/chaos/check"
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/chaos/measure"
 	"github.com/posternhq/postern/chaos/runner"
 	"github.com/posternhq/postern/chaos/verdict"
 )
@@ -63,8 +64,13 @@ func story(length time.Duration, calls int) []history.Line {
 }
 
 func input(lines []history.Line) Input {
+	var measures measure.Set
+	for _, l := range lines {
+		measures.Add(l)
+	}
 	return Input{
-		Title: "Does the shop survive <i>a lost leader</i>?", Description: "Orders go on while the control plane elects.", Start: time.Now(), Command: "postern chaos run shop.yaml --seed 7",
+		Summary: measures.Summary(nil),
+		Title:   "Does the shop survive <i>a lost leader</i>?", Description: "Orders go on while the control plane elects.", Start: time.Now(), Command: "postern chaos run shop.yaml --seed 7",
 		Lines: func() iter.Seq2[history.Line, error] {
 			return func(yield func(history.Line, error) bool) {
 				for _, l := range lines {
@@ -131,8 +137,8 @@ func TestWrite(t *testing.T) {
 			t.Errorf("the page lacks %q", want)
 		}
 	}
-	// Checks that held are listed after checks that did not.
-	order := []string{">deviated<", ">violated<", ">held<"}
+	// A violated guarantee comes first, and the checks that held come last.
+	order := []string{">violated<", ">deviated<", ">held<"}
 	for i, result := range order[1:] {
 		if strings.Index(page.String(), order[i]) > strings.Index(page.String(), result) {
 			t.Errorf("%s comes before %s", result, order[i])
@@ -171,6 +177,7 @@ func TestManyFaults(t *testing.T) {
 		in.Journal.Run = append(in.Journal.Run, step)
 	}
 	in.Lines = input(lines).Lines
+	in.Summary = input(lines).Summary
 	var page strings.Builder
 	if err := Write(&page, in); err != nil {
 		t.Fatal(err)

@@ -163,13 +163,6 @@ func drawTimeline(c *historySummary, own []row, t *timeline) {
 			}
 		}))
 	}
-	for _, role := range slices.Sorted(maps.Keys(c.roles)) {
-		var values [cellCount]float64
-		for i := range values {
-			values[i] = float64(c.roles[role][i].Quantile(0.99).Microseconds()) / 1000
-		}
-		rows = append(rows, curveRow("p99 of "+role, " ms", values[:], 0))
-	}
 	t.addGroup("Requests, by the process that received them", rows...)
 	main := t.Groups
 	t.Groups, rows = nil, nil

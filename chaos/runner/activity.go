@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -45,7 +46,7 @@ func (r *execution) runActivity(ctx context.Context, phase Phase, a *experiment.
 	r.notifyWatcher(phase, out, false)
 	raw, err := any(nil), wrong
 	if err == nil {
-		raw, err = r.callProvider(ctx, a, out)
+		raw, err = r.callProvider(ctx, phase, a, out)
 		out.Output = decodeJSONBody(raw)
 		r.journal.senders.add(phase, a, now, r.cfg.Sched.Now())
 	}
@@ -75,13 +76,19 @@ func (r *execution) runActivity(ctx context.Context, phase Phase, a *experiment.
 			out.Exception = []string{wrong.Error()}
 		}
 	}
-	if err != nil {
+	out.postponed = errors.Is(err, errPeriodAhead) && !slices.Contains([]Phase{PhaseMethod, PhaseRollbacks, PhaseRecovered}, phase)
+	if err != nil && !out.postponed {
 		out.Status, out.Exception = statusFailed, []string{err.Error()}
 		out.failedToRun, out.inconclusive = true, ctx.Err() != nil || errors.As(err, &inconclusiveError{})
 	}
 	out.disrupted = err == nil && a.MayDisrupt()
 	out.End = Time(r.cfg.Sched.Now())
 	out.Duration = r.cfg.Sched.Now().Sub(now).Seconds()
+	if a.Action && out.postern != nil {
+		r.mu.Lock()
+		r.journal.operations = append(r.journal.operations, out)
+		r.mu.Unlock()
+	}
 	r.notifyWatcher(phase, out, true)
 	if after > 0 {
 		sched.Pause(ctx, r.cfg.Sched, after)
@@ -135,7 +142,7 @@ func (r *execution) resolveDuration(v any) (time.Duration, error) {
 }
 
 // callProvider performs an activity and returns its output. It records in out what the activity has disrupted.
-func (r *execution) callProvider(ctx context.Context, a *experiment.Activity, out *Run) (any, error) {
+func (r *execution) callProvider(ctx context.Context, phase Phase, a *experiment.Activity, out *Run) (any, error) {
 	switch p := a.Provider; {
 	case a.Dry:
 		return nil, nil
@@ -148,10 +155,8 @@ func (r *execution) callProvider(ctx context.Context, a *experiment.Activity, ou
 		return r.runHTTPProvider(ctx, p.HTTP)
 	case p.Postern.Recovery:
 		return r.measureRecovery(ctx, out)
-	case p.Postern.Staleness != nil:
-		return r.measureStaleness(ctx, *p.Postern.Staleness, a.Tolerance)
-	case p.Postern.Calls != "" && r.cfg.Cluster != nil:
-		return r.measureRequests(ctx, p.Postern, a.Tolerance, out)
+	case p.Postern.IsMeasurement() && r.cfg.Observer != nil:
+		return r.measureProbe(ctx, phase, a, out)
 	default:
 		return r.runPosternProvider(ctx, p.Postern, out)
 	}
@@ -165,11 +170,11 @@ func (r *execution) runPosternProvider(ctx context.Context, p *experiment.Poster
 		return map[string]any{"operation": p.Operation, "program": p.Program}, r.programs[p.Program].applyOperation(ctx, p.Operation)
 	}
 	c := r.cfg.Cluster
-	if c == nil {
+	if c == nil || r.cfg.Observer == nil && (p.Guarantee > 0 || p.IsMeasurement()) {
 		return nil, errNoCluster
 	}
 	if p.Guarantee > 0 {
-		holds, evidence, err := c.GuaranteeHolds(ctx, p.Guarantee)
+		holds, evidence, err := r.cfg.Observer.GuaranteeHolds(ctx, p.Guarantee)
 		if err == nil && !holds {
 			err = fmt.Errorf("guarantee %d is violated", p.Guarantee)
 		}

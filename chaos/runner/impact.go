@@ -1,12 +1,15 @@
 package runner
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/measure"
 	"github.com/posternhq/postern/internal/fault"
 )
 
@@ -58,34 +61,64 @@ func (j *Journal) ImpactOf(r *Run) (impact Impact, ok bool) {
 	if !r.disrupted || r.postern == nil || j.faultsClearedAt.IsZero() {
 		return Impact{}, false
 	}
+	return j.impactUntil(r, j.faultsClearedAt), true
+}
+
+// FaultSteps returns the steps that have disrupted the cluster or a program so far.
+func (j *Journal) FaultSteps() (steps []measure.Step) {
+	never := time.Time(j.Start).AddDate(100, 0, 0)
+	for _, r := range j.operations {
+		if !r.disrupted {
+			continue
+		}
+		step := measure.Step{
+			Name:    r.name,
+			Fault:   r.postern.Operation + " " + strings.Join(r.targets, ","),
+			Start:   time.Time(r.Start),
+			End:     time.Time(r.End),
+			IsTimed: r.postern.For > 0,
+		}
+		if r.Injection != nil {
+			step.Fault = r.Injection.Fault.String()
+		}
+		if cleared := j.impactUntil(r, cmp.Or(j.faultsClearedAt, never)).To; !cleared.Equal(never) {
+			step.Cleared = cleared
+		}
+		steps = append(steps, step)
+	}
+	return steps
+}
+
+// impactUntil returns the impact of a step, which ends at the given time at the latest.
+func (j *Journal) impactUntil(r *Run, latest time.Time) (impact Impact) {
 	if r.Injection != nil {
-		impact = Impact{From: r.Injection.Began, To: j.faultsClearedAt}
+		impact = Impact{From: r.Injection.Began, To: latest}
 		if end := r.Injection.end.Load(); end != nil {
 			impact.Hits = end.hits
 			if end.at.Before(impact.To) {
 				impact.To = end.at
 			}
 		}
-		return impact, true
+		return impact
 	}
 	impact = Impact{From: time.Time(r.End), Hits: int64(len(r.targets))}
 	if r.postern.EndsWithStep() {
 		impact.From = time.Time(r.Start)
 		impact.To = time.Time(r.End)
-		return impact, true
+		return impact
 	}
 	for _, name := range r.targets {
-		if revived := j.restartTime(name, r); revived.After(impact.To) {
+		if revived := j.restartTime(name, r, latest); revived.After(impact.To) {
 			impact.To = revived
 		}
 	}
-	return impact, true
+	return impact
 }
 
 // restartTime returns when the named process ran again after the step r had killed or paused it.
-func (j *Journal) restartTime(name string, r *Run) time.Time {
-	at := j.faultsClearedAt
-	for _, later := range slices.Concat(j.Run, j.Rollbacks) {
+func (j *Journal) restartTime(name string, r *Run, latest time.Time) time.Time {
+	at := latest
+	for _, later := range j.operations {
 		began := time.Time(later.Start)
 		if later.failedToRun || !slices.Contains(later.targets, name) || began.Before(time.Time(r.End)) {
 			continue

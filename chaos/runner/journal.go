@@ -38,6 +38,8 @@ type Journal struct {
 	// methodEnd is the time at which the last step of the method and its pause ended.
 	methodEnd time.Time
 	senders   *senderLog
+	// operations holds the finished actions of the provider "postern". Run and Rollbacks receive a step only after its pause.
+	operations []*Run
 }
 
 // MethodEnd returns the time at which the method ended, including its last pause. It is zero until then.
@@ -91,12 +93,20 @@ type Run struct {
 	ToleranceMet *bool    `json:"tolerance_met,omitempty"`
 	// Injection is the fault that the activity has injected, if any.
 	Injection *Injection `json:"injection,omitempty"`
+	// MeasuredStep names the fault to which the output of a probe with a period belongs.
+	MeasuredStep string `json:"measured_step,omitempty"`
+	// MissedDuring is set if a probe has met its tolerance over the whole run, but not during a fault.
+	MissedDuring *Reading `json:"missed_during,omitempty"`
 
 	name                        string
 	failedToRun, disrupted, dry bool
 	background                  bool
 	// inconclusive is true if the activity was interrupted, or had nothing to measure.
 	inconclusive bool
+	// postponed is true if a check has skipped the probe, because its period had not begun.
+	postponed bool
+	// isLowerBound is true if the requests that the probe measures have not recovered.
+	isLowerBound bool
 	// postern is the activity's provider, if its type is "postern".
 	postern *experiment.Postern
 	// targets lists the processes to which the activity has applied an operation such as kill.
@@ -137,6 +147,12 @@ func (r *Run) Tolerance() any {
 // FailedToRun reports whether the activity failed to run: it is an action that had no effect, or a probe that
 // got no result.
 func (r *Run) FailedToRun() bool { return r.failedToRun }
+
+// IsPostponed reports whether a check has skipped the probe, because its period had not begun.
+func (r *Run) IsPostponed() bool { return r.postponed }
+
+// IsLowerBound reports whether a probe has stopped waiting for a recovery.
+func (r *Run) IsLowerBound() bool { return r.isLowerBound }
 
 // IsDry reports whether the activity was skipped because the experiment marks it as dry.
 func (r *Run) IsDry() bool { return r.dry }

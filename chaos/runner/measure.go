@@ -10,44 +10,49 @@ import (
 
 	"github.com/posternhq/postern/chaos/calls"
 	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/measure"
 	"github.com/posternhq/postern/internal/sched"
 )
 
 // measureRequests returns a latency or an error rate, rounded up to one decimal. It measures the built-in load and
 // the user's requests separately, and returns the worse number, so that neither dilutes the other.
-func (r *execution) measureRequests(ctx context.Context, p *experiment.Postern, t *experiment.Tolerance, out *Run) (any, error) {
-	groups := []string{p.Calls}
-	if p.Calls != calls.Own && calls.IncludesUserRequests(p.Calls) && r.cfg.WatchTraffic != nil {
-		groups = append(groups, calls.UserGroupOf(p.Calls))
-	}
+func (r *execution) measureRequests(
+	ctx context.Context, p *experiment.Postern, w calls.Window, t *experiment.Tolerance, out *Run,
+) (float64, error) {
 	if calls.IncludesUserRequests(p.Calls) && r.cfg.WatchTraffic != nil {
 		r.waitForActionEffect(ctx)
 	}
 	began := r.cfg.Sched.Now()
+	if p.Period == "" && w.IsFaulty {
+		// The measurement of the whole run has already waited for the requests in flight.
+		began = time.Time{}
+	}
 	requests := 0
-	measure := func(s calls.Stats) float64 {
+	valueOf := func(s calls.Stats) float64 {
 		if p.Quantile > 0 {
 			return math.Ceil(s.Quantile(p.Quantile).Seconds()*1000*10) / 10
 		}
 		return math.Ceil(s.ErrorRate()*10) / 10
 	}
 	var all, certain, worst float64
-	for _, group := range groups {
-		s, err := r.waitForCallStats(ctx, group, began)
+	for _, group := range r.groupsOf(p) {
+		s, err := r.waitForCallStats(ctx, group, w, began)
 		if err != nil {
-			return nil, err
+			return 0, err
 		}
 		requests += s.Calls
 		readings := cmp.Or(s.Readings, &calls.Readings{Certain: s, Worst: s})
-		all = max(all, measure(s))
-		certain = max(certain, measure(readings.Certain))
-		worst = max(worst, all, certain, measure(readings.Worst))
+		all = max(all, valueOf(s))
+		certain = max(certain, valueOf(readings.Certain))
+		worst = max(worst, all, certain, valueOf(readings.Worst))
 	}
 	switch {
 	case requests == 0 && p.Calls == calls.Own:
-		return nil, inconclusiveError{errNoOwnRequest}
+		return 0, inconclusiveError{errNoOwnRequest}
 	case requests == 0:
-		return nil, inconclusiveError{fmt.Errorf("there was no call to %s", p.Calls)}
+		return 0, inconclusiveError{fmt.Errorf("there was no call to %s", p.Calls)}
+	case requests < measure.MinRequests && p.Period != "":
+		return 0, errTooFewRequests
 	}
 	if t == nil || t.Kind == "probe" {
 		return worst, nil
@@ -66,13 +71,23 @@ func (r *execution) measureRequests(ctx context.Context, p *experiment.Postern, 
 	return all, nil
 }
 
+var errTooFewRequests = inconclusiveError{errors.New("the period had too few requests; lengthen the fault and the pauses, or raise --rate")}
+
+// groupsOf returns the groups of requests that a probe measures.
+func (r *execution) groupsOf(p *experiment.Postern) []string {
+	if p.Calls != calls.Own && calls.IncludesUserRequests(p.Calls) && r.cfg.WatchTraffic != nil {
+		return []string{p.Calls, calls.UserGroupOf(p.Calls)}
+	}
+	return []string{p.Calls}
+}
+
 // actionEffectTime is how long the user's clients get to meet the effect of an action, such as a deployment.
 const actionEffectTime = 3 * time.Second
 
 // waitForActionEffect delays a measurement that directly follows one of the user's own actions.
 func (r *execution) waitForActionEffect(ctx context.Context) {
 	elapsed := r.cfg.Sched.Now().Sub(r.journal.senders.lastActionEnd())
-	if elapsed < actionEffectTime && r.cfg.Cluster.CallStats(calls.Own).Calls > 0 {
+	if elapsed < actionEffectTime && r.cfg.Observer.CallStats(calls.Own, calls.Window{}).Calls > 0 {
 		sched.Pause(ctx, r.cfg.Sched, actionEffectTime-elapsed)
 	}
 }
@@ -81,9 +96,9 @@ var errNoOwnRequest = errors.New("none of your requests has reached an edge")
 
 // waitForCallStats returns the statistics of a group once the requests that were in flight at the time began have
 // finished, because hanging requests matter most.
-func (r *execution) waitForCallStats(ctx context.Context, group string, began time.Time) (calls.Stats, error) {
+func (r *execution) waitForCallStats(ctx context.Context, group string, w calls.Window, began time.Time) (calls.Stats, error) {
 	for {
-		s := r.cfg.Cluster.CallStats(group)
+		s := r.cfg.Observer.CallStats(group, w)
 		if s.Waiting <= r.cfg.Sched.Now().Sub(began) {
 			return s, nil
 		}

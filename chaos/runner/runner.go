@@ -19,24 +19,27 @@ import (
 
 	"github.com/posternhq/postern/chaos/calls"
 	"github.com/posternhq/postern/chaos/experiment"
-	"github.com/posternhq/postern/chaos/staleness"
+	"github.com/posternhq/postern/chaos/measure"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/sched"
 )
 
-// Cluster is the interface through which activities with the provider type "postern" control and query a
-// cluster.
+// Cluster is the interface through which activities with the provider type "postern" control a cluster.
 type Cluster interface {
 	// InjectFault injects a fault for the given duration, or until EndAllFaults if the duration is 0.
 	InjectFault(ctx context.Context, f fault.Fault, lasts time.Duration) (*Injection, error)
 	// ControlProcesses applies an operation such as kill or transfer to members, and returns their names.
 	ControlProcesses(ctx context.Context, operation string, on fault.Targets) ([]string, error)
-	// GuaranteeHolds reports whether a guarantee has held so far, and returns the evidence.
-	GuaranteeHolds(ctx context.Context, guarantee int) (holds bool, evidence any, err error)
-	// CallStats returns the statistics of the requests to a process or a role so far.
-	CallStats(of string) calls.Stats
 	// EndAllFaults ends all faults of this run, and returns once they are gone.
 	EndAllFaults(ctx context.Context) error
+}
+
+// Observer answers the probes with the provider type "postern".
+type Observer interface {
+	// GuaranteeHolds reports whether a guarantee has held so far, and returns the evidence.
+	GuaranteeHolds(ctx context.Context, guarantee int) (holds bool, evidence any, err error)
+	// CallStats returns the statistics of the requests to a process or a role so far, including the requests in flight.
+	CallStats(of string, in calls.Window) calls.Stats
 }
 
 // Config configures a run.
@@ -44,10 +47,12 @@ type Config struct {
 	Experiment *experiment.Experiment
 	// Variables take precedence over the configuration and the secrets.
 	Variables map[string]any
-	// Cluster may be nil if no activity needs one.
-	Cluster Cluster
-	// Staleness answers the staleness probes. It is nil if there is no load.
-	Staleness *staleness.Tracker
+	// Cluster, Observer and Measures may be nil if no activity needs them.
+	Cluster  Cluster
+	Observer Observer
+	Measures *measure.Set
+	// HasLoad is true if the built-in load runs, without which staleness cannot be measured.
+	HasLoad bool
 	// WatchTraffic, if set, records the user's requests until stop is called. The runner calls it once the configuration
 	// is complete, so that requests which only prepare the experiment do not count.
 	WatchTraffic func(ctx context.Context) (stop func())

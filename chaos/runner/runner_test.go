@@ -47,7 +47,7 @@ func (l *lab) ControlProcesses(_ context.Context, operation string, on fault.Tar
 
 func (l *lab) GuaranteeHolds(context.Context, int) (bool, any, error) { return l.holds, "shown", nil }
 
-func (l *lab) CallStats(string) (s calls.Stats) {
+func (l *lab) CallStats(string, calls.Window) (s calls.Stats) {
 	for ms := range int64(100) {
 		s.Add(history.Line{Return: ms * 1000, Outcome: history.OK})
 	}
@@ -71,7 +71,8 @@ func parse(t *testing.T, text string) *experiment.Experiment {
 
 func execute(t *testing.T, text string, cluster Cluster) *Journal {
 	t.Helper()
-	j, err := Execute(t.Context(), Config{Experiment: parse(t, text), Cluster: cluster})
+	observer, _ := cluster.(Observer)
+	j, err := Execute(t.Context(), Config{Experiment: parse(t, text), Cluster: cluster, Observer: observer})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +95,7 @@ func TestCalls(t *testing.T) {
 			told[r.Name()] = r.ToleranceMet != nil && *r.ToleranceMet // currentSettings by then
 		}
 	}
-	j, err := Execute(t.Context(), Config{Cluster: &lab{}, Watch: watch, Experiment: parse(t, `
+	j, err := Execute(t.Context(), Config{Cluster: &lab{}, Observer: &lab{}, Watch: watch, Experiment: parse(t, `
 title: t
 method:
 - {type: probe, name: quick, tolerance: {type: range, range: [90, 100]}, provider: {type: postern, latency: edges p90}}

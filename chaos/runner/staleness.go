@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,22 +20,26 @@ const stalenessTimeout = 10 * time.Second
 //
 // The value covers the writes before the probe, so the probe waits until each of them has become visible. If
 // one does not, the value is only a lower bound. A lower bound can fail the tolerance, but cannot meet it.
-func (r *execution) measureStaleness(ctx context.Context, probe experiment.Staleness, tolerance *experiment.Tolerance) (any, error) {
-	tracker := r.cfg.Staleness
-	if tracker == nil {
-		return nil, inconclusiveError{errors.New("staleness is measured by the load, so --rate must not be 0")}
+func (r *execution) measureStaleness(
+	ctx context.Context, p *experiment.Postern, w calls.Window, tolerance *experiment.Tolerance,
+) (float64, error) {
+	if !r.cfg.HasLoad {
+		return 0, inconclusiveError{errors.New("staleness is measured by the load, so --rate must not be 0")}
 	}
+	tracker := &r.cfg.Measures.Staleness
+	// The measurement of the whole run has already waited for the writes of its faults.
+	hasWaited := p.Period == "" && w.IsFaulty
 	began := r.cfg.Sched.Now()
 	last := tracker.LatestLineTime()
 	for {
-		value, unseen, err := tracker.SummaryUntil(last).ProbeValue(probe)
+		value, unseen, err := tracker.SummaryBetween(w.From, min(last, cmp.Or(w.To, last))).ProbeValue(*p.Staleness)
 		ms := math.Ceil(calls.Milliseconds(value)*10) / 10
-		waited := r.cfg.Sched.Now().Sub(began) > stalenessTimeout
+		waited := hasWaited || r.cfg.Sched.Now().Sub(began) > stalenessTimeout
 		switch {
 		case err == nil && unseen == 0:
 			return ms, nil
 		case err != nil && waited:
-			return nil, inconclusiveError{err}
+			return 0, inconclusiveError{err}
 		case err != nil:
 			// The load has only just started, so include its next writes.
 			last = tracker.LatestLineTime()
@@ -42,19 +47,17 @@ func (r *execution) measureStaleness(ctx context.Context, probe experiment.Stale
 			return r.judgeStalenessLowerBound(ms, unseen, tolerance)
 		}
 		if sched.Pause(ctx, r.cfg.Sched, 100*time.Millisecond); ctx.Err() != nil {
-			return nil, context.Cause(ctx)
+			return 0, context.Cause(ctx)
 		}
 	}
 }
 
 // judgeStalenessLowerBound returns the result of a staleness probe whose true value is at least ms.
-func (r *execution) judgeStalenessLowerBound(ms float64, unseen int, tolerance *experiment.Tolerance) (any, error) {
-	if tolerance != nil && tolerance.Probe == nil {
-		if met, err := tolerance.Accepts(ms, r.settings()); err == nil && !met {
-			return ms, nil
-		}
+func (r *execution) judgeStalenessLowerBound(ms float64, unseen int, tolerance *experiment.Tolerance) (float64, error) {
+	if r.rejects(tolerance, ms) {
+		return ms, nil
 	}
-	return nil, inconclusiveError{fmt.Errorf(
+	return 0, inconclusiveError{fmt.Errorf(
 		"the staleness is at least %g ms, but its true value is unknown, because %d commits did not become visible; "+
 			"clear the fault before the probe, or speed a slow DNS profile up with --dns-speed", ms, unseen)}
 }

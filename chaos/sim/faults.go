@@ -306,15 +306,15 @@ func (b *faultInjector) retryDuringElection(ctx context.Context, do func() error
 	}
 }
 
-// GuaranteeHolds implements runner.Cluster.
+// GuaranteeHolds implements runner.Observer.
 func (b *faultInjector) GuaranteeHolds(_ context.Context, guarantee int) (bool, any, error) {
 	holds, evidence := b.checkGuarantee(guarantee)
 	return holds, evidence, nil
 }
 
-// CallStats implements runner.Cluster.
-func (b *faultInjector) CallStats(of string) calls.Stats {
-	return b.calls.StatsOf(of, b.recorder.InFlight()...)
+// CallStats implements runner.Observer.
+func (b *faultInjector) CallStats(of string, in calls.Window) calls.Stats {
+	return b.calls.StatsIn(of, in, b.recorder.InFlight()...)
 }
 
 // EndAllFaults implements runner.Cluster. It also restarts killed members and resumes paused ones.

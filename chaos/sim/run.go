@@ -10,13 +10,11 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/chaos"
-	"github.com/posternhq/postern/chaos/calls"
 	"github.com/posternhq/postern/chaos/check"
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/history"
-	"github.com/posternhq/postern/chaos/leadership"
+	"github.com/posternhq/postern/chaos/measure"
 	"github.com/posternhq/postern/chaos/runner"
-	"github.com/posternhq/postern/chaos/staleness"
 	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/sched"
@@ -109,14 +107,10 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	defer l.shutdown()
 	judges := check.New(chaos.Bounds)
 	l.recorder = &recorder{world: w, logs: cfg.Log}
-	var tally calls.Tally
-	var leaders leadership.Tracker
-	tracker := &staleness.Tracker{}
+	measures := &measure.Set{Epoch: epoch}
 	l.recorder.Recorder = history.New(cfg.History, l.recorder.now, func(l history.Line) {
 		judges.Add(l)
-		tally.Add(l)
-		leaders.Add(l)
-		tracker.Add(l)
+		measures.Add(l)
 	})
 	clients := &load{
 		cluster:  l,
@@ -131,7 +125,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	for _, name := range l.nodes {
 		clients.hashers[name] = &stateHasher{}
 	}
-	b := &faultInjector{cluster: l, calls: &tally, keepLoadActive: clients.keepActive, down: map[string]bool{},
+	b := &faultInjector{cluster: l, calls: &measures.Calls, keepLoadActive: clients.keepActive, down: map[string]bool{},
 		checkGuarantee: func(g int) (bool, any) {
 			v := judges.Verdict(g)
 			return v.Result != check.Violated, v
@@ -149,7 +143,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	var failed error
 	over := false
 	l.clients.Go(func() {
-		journal, failed = runWithLoad(cfg, b, clients, tracker)
+		journal, failed = runWithLoad(cfg, b, clients, measures)
 		over = true
 	})
 	for n := 0; !over; n++ {
@@ -164,8 +158,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 		return nil, err
 	}
 	result := chaos.JudgeRun(cfg.Experiment, journal, judges, cfg.Judged)
-	result.Staleness = tracker.Summary()
-	result.Leadership = leaders.Summary()
+	result.Summary = measures.Summary(journal.FaultSteps())
 	return &Result{Result: *result, Lasted: w.now(), Skipped: w.skipped}, nil
 }
 
@@ -178,7 +171,7 @@ const (
 
 // runWithLoad starts the simulated cluster and its load, executes the experiment, and records the final state. It
 // follows the same steps as chaos.Run.
-func runWithLoad(cfg Config, b *faultInjector, clients *load, tracker *staleness.Tracker) (*runner.Journal, error) {
+func runWithLoad(cfg Config, b *faultInjector, clients *load, measures *measure.Set) (*runner.Journal, error) {
 	for _, m := range b.members {
 		if err := b.start(m); err != nil {
 			return nil, err
@@ -204,13 +197,16 @@ func runWithLoad(cfg Config, b *faultInjector, clients *load, tracker *staleness
 		Experiment: cfg.Experiment,
 		Variables:  cfg.Variables,
 		Cluster:    b,
-		Staleness:  tracker,
+		Observer:   b,
+		Measures:   measures,
+		HasLoad:    true,
 		Watch:      cfg.Watch,
 		Sched:      stepScheduler{b.clients, clients},
 	})
 	clients.keepActive(loadActiveTime)
 	if err == nil {
 		chaos.AwaitProgress(ctx, b.clients, clients.checkers)
+		chaos.AwaitPeriodAfter(ctx, b.clients, measures, journal)
 	}
 	stop()
 	working.Wait()

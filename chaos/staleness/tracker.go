@@ -106,7 +106,7 @@ func appendTo[K comparable, V any](lists *map[K][]V, key K, value V) {
 	(*lists)[key] = append((*lists)[key], value)
 }
 
-// LatestLineTime returns the time of the latest line, for SummaryUntil.
+// LatestLineTime returns the time of the latest line, for SummaryBetween.
 func (t *Tracker) LatestLineTime() int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -114,14 +114,17 @@ func (t *Tracker) LatestLineTime() int64 {
 }
 
 // Summary returns the staleness of each edge and DNS server so far.
-func (t *Tracker) Summary() Summary { return t.SummaryUntil(never) }
+func (t *Tracker) Summary() Summary { return t.SummaryBetween(0, never) }
 
-// SummaryUntil is like Summary, but measures only the writes that were acknowledged until the given time.
-func (t *Tracker) SummaryUntil(last int64) Summary {
+// SummaryBetween is like Summary, but measures only the writes that were acknowledged from first until last.
+func (t *Tracker) SummaryBetween(first, last int64) Summary {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var s Summary
-	commits := slices.DeleteFunc(sortAndClampTimes(t.commits), func(c commit) bool { return c.at > last })
+	selected := func(commits []commit) []commit {
+		return slices.DeleteFunc(sortAndClampTimes(commits), func(c commit) bool { return c.at < first || c.at > last })
+	}
+	commits := selected(t.commits)
 	for _, edge := range slices.Sorted(maps.Keys(t.responses)) {
 		seen := sortBySent(t.responses[edge])
 		p := s.ensurePlace(edge, false)
@@ -130,11 +133,11 @@ func (t *Tracker) SummaryUntil(last int64) Summary {
 	}
 	for key, allowed := range t.allowedRequests {
 		p := s.ensurePlace(key.place, false)
-		p.Revoked = max(p.Revoked, longestRevokedAccess(sortAndClampTimes(t.revocations[key.api]), allowed))
+		p.Revoked = max(p.Revoked, longestRevokedAccess(selected(t.revocations[key.api]), allowed))
 	}
 	for _, p := range s.Places {
 		for _, list := range t.revocations {
-			p.Revocations += len(list)
+			p.Revocations += len(selected(list))
 		}
 	}
 	speed := cmp.Or(t.clock.speed(), 1)
@@ -142,7 +145,7 @@ func (t *Tracker) SummaryUntil(last int64) Summary {
 		seen := sortBySent(answers)
 		p := s.ensurePlace(key.place, true)
 		p.Interval = max(p.Interval, Duration(float64(p90Interval(seen))*speed))
-		p.recordNameVisibility(t.associations[key.api], seen, speed, last)
+		p.recordNameVisibility(t.associations[key.api], seen, speed, first, last)
 	}
 	return s
 }

@@ -58,10 +58,10 @@ func (p *Place) recordVisibility(commits []commit, seen []observation, speed flo
 }
 
 // recordNameVisibility measures each write that added or removed one DNS name. The requests in seen have version 1
-// if the name resolved. Writes after the time last are skipped.
-func (p *Place) recordNameVisibility(writes []history.Line, seen []observation, speed float64, last int64) {
+// if the name resolved. Writes before the time first or after the time last are skipped.
+func (p *Place) recordNameVisibility(writes []history.Line, seen []observation, speed float64, first, last int64) {
 	for i, w := range writes {
-		if w.Outcome != history.OK || w.Return > last {
+		if w.Outcome != history.OK || w.Return < first || w.Return > last {
 			continue
 		}
 		until := int64(never)

@@ -65,9 +65,10 @@ func (runs checkRuns) covers(d disruption) bool {
 		d.To = d.From.Add(duration)
 	}
 	return slices.ContainsFunc(runs, func(r *runner.Run) bool {
-		if r.PosternProvider() != nil {
-			// Probes of the provider "postern" evaluate everything that has been recorded so far.
-			return time.Time(r.Start).After(d.From)
+		if p := r.PosternProvider(); p != nil {
+			// Probes of the provider "postern" evaluate everything that has been recorded so far, unless they name a period.
+			isInPeriod := p.Period == "" || p.Period == experiment.PeriodDuring && (p.Step == "" || p.Step == d.Name())
+			return isInPeriod && time.Time(r.End).After(d.From) && !r.IsPostponed()
 		}
 		return d.observedBy(r)
 	})
@@ -96,6 +97,8 @@ func faultExposureRequirementText(j *runner.Journal, findings []Finding) string 
 		return effect + "none of your programs exits with an error"
 	case checked && len(faults) == 0:
 		return "The method's actions run, and a later check holds"
+	case slices.ContainsFunc(decisiveRuns(j), missedDuringFault):
+		return effect + "the checks hold over the whole run"
 	case covered > 0 && covered < len(faults):
 		return effect + "a check holds under some of them"
 	case covered == 0 && checked:
@@ -112,6 +115,8 @@ func noteProbeCoverageLimits(result *evidence.Result, e *experiment.Experiment, 
 		why := runs.describeMissedFaults(e, j)
 		switch {
 		case why == "" || !isProbe(runs[0]):
+		case runs[0].PosternProvider() != nil && runs[0].PosternProvider().Period != "":
+			// The probe is meant to cover only its period.
 		case slices.Contains(j.Run, runs[0]) || slices.Contains(j.Rollbacks, runs[0]):
 			result.Exclude("The probe %q %s.", runs[0].Name(), why)
 		default:

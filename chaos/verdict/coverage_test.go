@@ -86,7 +86,7 @@ func TestCoverage(t *testing.T) {
 			if len(problems) > 0 {
 				t.Fatalf("parsing found %v, want no error", problems)
 			}
-			j, err := runner.Execute(t.Context(), runner.Config{Experiment: e, Cluster: hitting{hits: 1}})
+			j, err := runner.Execute(t.Context(), runner.Config{Experiment: e, Cluster: hitting{hits: 1}, Observer: quiet{}})
 			if err != nil {
 				t.Fatal(err)
 			}

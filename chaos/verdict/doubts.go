@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/chaos/calls"
+	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/runner"
 	"github.com/posternhq/postern/chaos/usertraffic"
 	"github.com/posternhq/postern/internal/evidence"
@@ -72,10 +73,13 @@ func unjudgedGap(j *runner.Journal, seen *usertraffic.Coverage, judged usertraff
 // untoleratedErrors counts the user's failed requests in a period that the experiment does not expect. An `errors` probe
 // with a tolerance judges all of them. Any other step or probe that meets its tolerance may have expected one error.
 func untoleratedErrors(j *runner.Journal, seen *usertraffic.Coverage, judged usertraffic.Period) int {
-	if slices.ContainsFunc(trafficProbes(j), judgesAllErrors) {
+	probes, faults := trafficProbes(j), faultsOf(j)
+	if slices.ContainsFunc(probes, judgesAllErrors) {
 		return 0
 	}
-	failures := slices.DeleteFunc(slices.Clone(seen.Failures), func(t time.Time) bool { return !judged.Contains(t) })
+	failures := slices.DeleteFunc(slices.Clone(seen.Failures), func(t time.Time) bool {
+		return !judged.Contains(t) || isJudgedDuring(probes, faults, t)
+	})
 	for _, r := range allRuns(j) {
 		if !mayExpectError(r) {
 			continue
@@ -90,7 +94,27 @@ func untoleratedErrors(j *runner.Journal, seen *usertraffic.Coverage, judged use
 
 func judgesAllErrors(probe *runner.Run) bool {
 	p := probe.PosternProvider()
-	return p.Quantile == 0 && !calls.IsEdge(p.Calls)
+	// A limit for the time after a fault implies that errors during the fault are expected.
+	coversEnd := p.Period == "" || p.Period == experiment.PeriodAfter || p.CallRecovery
+	return countsErrors(p) && coversEnd
+}
+
+func countsErrors(p *experiment.Postern) bool { return p.Quantile == 0 && !calls.IsEdge(p.Calls) }
+
+// isJudgedDuring reports whether an `errors` probe with the period "during" has judged the requests that ended at a time.
+func isJudgedDuring(probes []*runner.Run, faults []faultStep, at time.Time) bool {
+	for _, f := range faults {
+		if !f.known || at.Before(time.Time(f.step.Start)) || at.After(f.period.To.Add(Brief)) {
+			continue
+		}
+		for _, probe := range probes {
+			p := probe.PosternProvider()
+			if countsErrors(p) && p.Period == experiment.PeriodDuring && (p.Step == "" || p.Step == f.step.Name()) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // mayExpectError reports whether a program or an HTTP request has met a tolerance that can stand for an error response.

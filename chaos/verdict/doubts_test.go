@@ -68,7 +68,7 @@ func TestTrafficDoubts(t *testing.T) {
 			t.Fatalf("%s: parsing found %v", name, problems)
 		}
 		clock := &fastClock{}
-		j, err := runner.Execute(t.Context(), runner.Config{Experiment: e, Cluster: healthy{clock: clock}, Sched: clock})
+		j, err := runner.Execute(t.Context(), runner.Config{Experiment: e, Cluster: healthy{clock: clock}, Observer: healthy{}, Sched: clock})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -188,7 +188,7 @@ func (d disruption) probeThatRanTooSoon(j *runner.Journal) string {
 		return ""
 	}
 	for _, probe := range checks[len(checks)-1].Probes {
-		if measuresLoad(probe) && time.Time(probe.Start).Sub(d.From) < Brief {
+		if measuresLoad(probe) && measuredUntil(probe).Sub(d.From) < Brief && !probe.IsPostponed() {
 			return probe.Name()
 		}
 	}
@@ -202,7 +202,7 @@ func earlyMeasurementFindings(j *runner.Journal) []Finding {
 			continue
 		}
 		for _, d := range disruptions(j) {
-			since := time.Time(r.Start).Sub(d.From)
+			since := measuredUntil(r).Sub(d.From)
 			if *r.ToleranceMet && since >= 0 && since < Brief && !d.PosternProvider().EndsWithStep() {
 				why := fmt.Sprintf("it measured the load right after the step %q; add pauses: {before: 5}", d.Name())
 				return []Finding{{Kind: "step", Name: r.Name(), Result: NotTested, Why: why}}
@@ -211,6 +211,14 @@ func earlyMeasurementFindings(j *runner.Journal) []Finding {
 		break
 	}
 	return nil
+}
+
+// measuredUntil returns the time up to which a probe has seen the load. A probe with a period first waits for that period.
+func measuredUntil(probe *runner.Run) time.Time {
+	if probe.MeasuredStep != "" {
+		return time.Time(probe.End)
+	}
+	return time.Time(probe.Start)
 }
 
 // measuresLoad reports whether a probe returns a number about the requests of the load, such as a latency.

@@ -84,7 +84,7 @@ func TestExposure(t *testing.T) {
 			if len(mistakes) > 0 {
 				t.Fatalf("parsing found the errors %v, want none", mistakes)
 			}
-			j, err := runner.Execute(t.Context(), runner.Config{Experiment: e, Cluster: hitting{hits: c.hits}})
+			j, err := runner.Execute(t.Context(), runner.Config{Experiment: e, Cluster: hitting{hits: c.hits}, Observer: quiet{}})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -105,7 +105,7 @@ method:
 	if len(problems) > 0 {
 		t.Fatal(problems)
 	}
-	j, err := runner.Execute(t.Context(), runner.Config{Experiment: e, Cluster: hitting{hits: 1}})
+	j, err := runner.Execute(t.Context(), runner.Config{Experiment: e, Cluster: hitting{hits: 1}, Observer: quiet{}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"strings"
+	"time"
 
 	"github.com/posternhq/postern/chaos/calls"
 	"github.com/posternhq/postern/chaos/experiment"
@@ -21,6 +22,9 @@ func DescribeObserved(r *runner.Run) string {
 	if r.IsDry() {
 		return "skipped because of a dry run"
 	}
+	if r.IsPostponed() {
+		return "its period had not begun"
+	}
 	text := strings.Join(r.Exception, "; ")
 	if r.FailedToRun() && text != "" {
 		// The text is the cause of a failure, and not a result.
@@ -28,7 +32,7 @@ func DescribeObserved(r *runner.Run) string {
 	}
 	contrast := " instead of "
 	if p := r.PosternProvider(); text == "" && p != nil && p.IsMeasurement() {
-		text = describeMeasurement(p, quoteValue(r.Output)+unitOf(p))
+		text = describeMeasurement(r) + describePeriod(r)
 		contrast = ", but the tolerance is "
 	}
 	if text == "" {
@@ -40,13 +44,20 @@ func DescribeObserved(r *runner.Run) string {
 	return text
 }
 
-// describeMeasurement returns a clause that says what a probe has measured. The value includes its unit.
-func describeMeasurement(p *experiment.Postern, value string) string {
+// describeMeasurement returns a clause that says what a probe has measured.
+func describeMeasurement(r *runner.Run) string {
+	p := r.PosternProvider()
+	number, _ := r.Output.(float64)
+	value := formatMeasurement(p, number)
 	groups := map[string]string{"writes": "the writes", "reads": "the reads", calls.Own: "your requests", calls.All: "all requests"}
 	requests := cmp.Or(groups[p.Calls], "the requests to "+p.Calls)
 	switch {
 	case p.Recovery:
 		return "the client recovered after " + value
+	case p.CallRecovery && r.IsLowerBound():
+		return fmt.Sprintf("%s had not recovered %s", requests, value)
+	case p.CallRecovery:
+		return fmt.Sprintf("%s were normal %s", requests, value)
 	case p.IsErrorRate():
 		return fmt.Sprintf("%s of %s failed", value, requests)
 	case p.Staleness == nil:
@@ -55,6 +66,33 @@ func describeMeasurement(p *experiment.Postern, value string) string {
 		return "revoked access kept working for " + value
 	}
 	return fmt.Sprintf("the %s staleness of %s was %s", nameOfQuantile(p.Staleness.Quantile), p.Staleness.Of, value)
+}
+
+// describePeriod continues the clause of describeMeasurement with the part of the run that was measured.
+func describePeriod(r *runner.Run) string {
+	switch p := r.PosternProvider(); {
+	case r.MissedDuring != nil:
+		return fmt.Sprintf(" over the whole run, but %s during the step %q", formatMeasurement(p, r.MissedDuring.Value), r.MissedDuring.Step)
+	case p.CallRecovery && p.Period == experiment.PeriodAfter:
+		return fmt.Sprintf(" after the end of the step %q", r.MeasuredStep)
+	case p.CallRecovery:
+		return fmt.Sprintf(" after the start of the step %q", r.MeasuredStep)
+	case p.Period != "":
+		return fmt.Sprintf(" %s the step %q", p.Period, r.MeasuredStep)
+	}
+	return ""
+}
+
+// formatMeasurement formats the result of a probe, in a unit that suits its size.
+func formatMeasurement(p *experiment.Postern, value float64) string {
+	switch d := time.Duration(value * float64(time.Millisecond)); {
+	case p.IsErrorRate() || d < time.Second:
+		return quoteValue(value) + unitOf(p)
+	case d < 2*time.Minute:
+		return fmt.Sprintf("%.4g s", d.Seconds())
+	default:
+		return d.Round(time.Second).String()
+	}
 }
 
 func nameOfQuantile(fraction float64) string {

@@ -18,7 +18,7 @@ type withStats struct {
 	stats calls.Stats
 }
 
-func (c withStats) CallStats(string) calls.Stats { return c.stats }
+func (c withStats) CallStats(string, calls.Window) calls.Stats { return c.stats }
 
 func TestDoubtsThatNoProbeRemoves(t *testing.T) {
 	const (
@@ -68,7 +68,7 @@ func TestDoubtsThatNoProbeRemoves(t *testing.T) {
 			t.Fatalf("%s: parsing found %v", name, problems)
 		}
 		clock := &fastClock{}
-		j, err := runner.Execute(t.Context(), runner.Config{Experiment: e, Cluster: withStats{healthy{clock: clock}, test.stats}, Sched: clock})
+		j, err := runner.Execute(t.Context(), runner.Config{Experiment: e, Cluster: healthy{clock: clock}, Observer: withStats{stats: test.stats}, Sched: clock})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -78,7 +78,7 @@ func (t trafficAnalysis) whyProbeIncomplete(probe *runner.Run) string {
 		// The probe has measured only the built-in load.
 		return ""
 	}
-	if why := t.describeFaultAfter(probe); why != "" {
+	if why := t.describeFaultAfter(probe); why != "" && probe.PosternProvider().Step == "" {
 		return why + "; run the probe again at the end of the method, or put it into the hypothesis"
 	}
 	if why := describeGapBefore(probe, t.seen); why != "" {

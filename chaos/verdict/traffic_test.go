@@ -49,7 +49,7 @@ type healthy struct {
 	clock *fastClock
 }
 
-func (healthy) CallStats(string) calls.Stats { return calls.Stats{Calls: 1} }
+func (healthy) CallStats(string, calls.Window) calls.Stats { return calls.Stats{Calls: 1} }
 
 func (h healthy) InjectFault(_ context.Context, f fault.Fault, lasts time.Duration) (*runner.Injection, error) {
 	injection := &runner.Injection{Fault: f, Began: h.clock.Now()}
@@ -144,7 +144,7 @@ func TestTrafficEvidence(t *testing.T) {
 			if len(problems) > 0 {
 				t.Fatalf("parse the experiment: got %v, want no errors", problems)
 			}
-			j, err := runner.Execute(t.Context(), runner.Config{Experiment: e, Cluster: healthy{clock: clock}, Sched: clock})
+			j, err := runner.Execute(t.Context(), runner.Config{Experiment: e, Cluster: healthy{clock: clock}, Observer: healthy{}, Sched: clock})
 			if err != nil {
 				t.Fatalf("run the experiment: got %v, want no error", err)
 			}
@@ -195,7 +195,7 @@ func TestOnlyApplicableGapsAreNoted(t *testing.T) {
 		e, _ := experiment.Parse([]byte("title: t\n" +
 			"method: [{type: probe, name: p, tolerance: [0, 1], provider: {type: postern, errors: " + c.measured + "}}]"))
 		clock := &fastClock{}
-		j, err := runner.Execute(t.Context(), runner.Config{Experiment: e, Cluster: healthy{clock: clock}, Sched: clock})
+		j, err := runner.Execute(t.Context(), runner.Config{Experiment: e, Cluster: healthy{clock: clock}, Observer: healthy{}, Sched: clock})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -89,6 +89,8 @@ type Outcome struct {
 	Cluster *experiment.Cluster `json:"cluster,omitempty"`
 	// Findings begin with the hypothesis. The others are ordered by how much they matter.
 	Findings []Finding `json:"findings"`
+	// Probes holds the result of each probe.
+	Probes []Probe `json:"probes,omitempty"`
 	// Warnings lists the circumstances that weaken the run's conclusions.
 	Warnings []string `json:"warnings,omitempty"`
 	// Evidence lists what the run had to observe, and what it did not cover. It determines ExitCode.
@@ -198,6 +200,7 @@ func ComputeOutcome(e *experiment.Experiment, j *runner.Journal, guarantees []ch
 	result := evidenceOf(e, j, all, traffic, cfg)
 	result.Accept(cfg.Accept)
 	out := summarizeFindings(all, result)
+	out.addProbes(j, guarantees)
 	out.Warnings = cfg.Warnings
 	out.Cluster = cfg.Cluster
 	if cfg.Running {
@@ -267,6 +270,9 @@ func judgeHypothesis(e *experiment.Experiment, j *runner.Journal, guarantees []c
 			return false
 		}
 		if open = ""; s.Met {
+			if i := slices.IndexFunc(s.Probes, (*runner.Run).IsPostponed); i >= 0 && !running {
+				open = fmt.Sprintf("%s, %s: %s", when, s.Probes[i].Name(), DescribeObserved(s.Probes[i]))
+			}
 			return false
 		}
 		last := s.Probes[len(s.Probes)-1]

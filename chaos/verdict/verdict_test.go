@@ -109,7 +109,7 @@ func TestOf(t *testing.T) {
 			if len(mistakes) > 0 {
 				t.Fatalf("parsing found the errors %v, want none", mistakes)
 			}
-			j, err := runner.Execute(t.Context(), runner.Config{Experiment: e, Cluster: quiet{}})
+			j, err := runner.Execute(t.Context(), runner.Config{Experiment: e, Cluster: quiet{}, Observer: quiet{}})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -143,7 +143,7 @@ func TestInterrupted(t *testing.T) {
 			}
 			ctx, stop := context.WithCancel(t.Context())
 			defer stop()
-			j, err := runner.Execute(ctx, runner.Config{Experiment: e, Cluster: quiet{}, Watch: func(phase runner.Phase, r *runner.Run, ended bool) {
+			j, err := runner.Execute(ctx, runner.Config{Experiment: e, Cluster: quiet{}, Observer: quiet{}, Watch: func(phase runner.Phase, r *runner.Run, ended bool) {
 				if !ended && (phase == runner.PhaseMethod && r.Name() != "knock" || phase == runner.PhaseRecovered) {
 					time.AfterFunc(50*time.Millisecond, stop)
 				}
@@ -207,7 +207,7 @@ rollbacks: [{type: action, name: undo, provider: {type: process, path: 'true'}}]
 // quiet is a cluster whose guarantees have held so far, except for the third.
 type quiet struct{ runner.Cluster }
 
-func (quiet) CallStats(of string) calls.Stats {
+func (quiet) CallStats(of string, _ calls.Window) calls.Stats {
 	if of == "edge9" {
 		return calls.Stats{}
 	}

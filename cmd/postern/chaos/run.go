@@ -13,7 +13,6 @@ import (
 	"syscall"
 
 	"github.com/posternhq/postern/chaos"
-	"github.com/posternhq/postern/chaos/check"
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/sim"
 	"github.com/posternhq/postern/chaos/verdict"
@@ -254,73 +253,4 @@ func (c *onCluster) one(
 		return evidence.Missing, err
 	}
 	return result.Outcome.Evidence.Status(), c.tell(g, e, result, out)
-}
-
-// tell prints the results of a run.
-func (c *onCluster) tell(g *cli.Globals, e *experiment.Experiment, result *chaos.Result, out string) error {
-	cli.WarnOfUnusedAccepts(g, c.Accept, result.Outcome.Evidence)
-	page := filepath.Join(out, chaos.ReportFile)
-	if c.JUnit != "" {
-		if err := writeJUnit(c.JUnit, e.Title, result); err != nil {
-			return err
-		}
-	}
-	if g.Output == "json" {
-		cli.JSON(g.Stdout, map[string]any{
-			"status":     result.Journal.Status,
-			"deviated":   result.Journal.Deviated,
-			"outcome":    result.Outcome,
-			"evidence":   result.Outcome.Evidence,
-			"verdicts":   result.Verdicts,
-			"staleness":  result.Staleness,
-			"leadership": result.Leadership,
-			"recovery":   result.Recovery,
-			"ignored":    notes("", e.Notes),
-			"report":     page,
-		})
-		return nil
-	}
-	tables := chooseTables(e, result)
-	rows := [][]string{{"GUARANTEE", "RESULT", "OBSERVATIONS", ""}}
-	for _, v := range result.Verdicts {
-		if tables.guarantees && result.Outcome.Shows(verdict.Result(v.Result)) {
-			rows = append(rows, []string{fmt.Sprint(v.Guarantee), string(v.Result), fmt.Sprint(v.Checked), v.Title})
-		}
-	}
-	if len(rows) > 1 {
-		cli.Table(g.Stdout, rows)
-	}
-	if r := result.Recovery; r != nil && r.Time != nil {
-		cli.Fprintf(g.Stdout, "%d of %d requests failed, and recovery took %v on the DNS clock\n", r.Failed, r.Requests, r.Time)
-	}
-	for _, v := range result.Verdicts {
-		if v.Result == check.Violated {
-			cli.Fprintf(g.Stdout, "\nguarantee %d is violated: %s\n", v.Guarantee, v.Why)
-			for _, line := range v.Evidence {
-				cli.Fprintf(g.Stdout, "  %s\n", line.String())
-			}
-		}
-	}
-	if tables.leadership {
-		printLeadership(g.Stdout, result.Leadership)
-	}
-	if tables.staleness {
-		printStaleness(g.Stdout, result.Staleness)
-	}
-	cli.Fprintln(g.Stdout)
-	// The outcome's sentence says what went wrong, so the requirements that it explains are left out.
-	rest := result.Outcome.Evidence
-	rest.Requirements = slices.DeleteFunc(slices.Clone(rest.Requirements), func(r *evidence.Requirement) bool {
-		return r.Status != evidence.Observed && r.Detail != ""
-	})
-	cli.PrintFindings(g.Stdout, rest)
-	cli.Fprintf(g.Stdout, "%s. %s\n", result.Outcome.Headline, result.Outcome.Sentence)
-	if cluster := result.Outcome.Cluster; cluster != nil {
-		cli.Fprintf(g.Stdout, "The cluster had %v.\n", cluster)
-	}
-	for _, warning := range result.Outcome.Warnings {
-		cli.Fprintln(g.Stdout, warning)
-	}
-	cli.Fprintf(g.Stdout, "\nreport: %s\n", page)
-	return nil
 }

@@ -27,6 +27,8 @@ const (
 	Ink Style = "ink"
 	// Grid is the style of the grid lines behind the data.
 	Grid Style = "grid"
+	// Shade is the style of a bar that marks a range behind the data.
+	Shade Style = "shade"
 	// Dashed is added to another style, as in Series(1) + " " + Dashed.
 	Dashed Style = "dashed"
 	// Key is added to another style to draw the sample line in a legend as thick as a curve.
@@ -47,6 +49,7 @@ func New(width, height int, title string) *Drawing {
 	d.styleFrom = d.b.Len()
 	d.b.WriteString("<style>\n")
 	d.b.WriteString(".paper{fill:#fff} text{fill:#333} .ink{stroke:#333} .grid{stroke:#e4e7eb} path{fill:none;stroke-linejoin:round} path,.key{stroke-width:2} .dashed{stroke-dasharray:5 4}\n")
+	d.b.WriteString(".shade{fill:#7d54b0;opacity:.13}\n")
 	for i, color := range colors {
 		fmt.Fprintf(&d.b, "rect.s%d{fill:%s} path.s%d,line.s%d{stroke:%s}\n", i, color, i, i, color)
 	}

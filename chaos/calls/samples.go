@@ -1,0 +1,114 @@
+package calls
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/posternhq/postern/chaos/history"
+)
+
+// Sample is what the measurements need to know about one request. Its times are those of the history.
+type Sample struct {
+	Sent, Ended int64
+	result      result
+}
+
+type result uint8
+
+const (
+	succeeded result = iota
+	refused
+	failed
+	// unanswered is the result of a request that has failed without an HTTP status.
+	unanswered
+)
+
+func sampleOf(l history.Line) Sample {
+	s := Sample{Sent: l.Call, Ended: l.Return}
+	switch {
+	case l.Outcome == history.OK:
+		s.result = succeeded
+	case l.Outcome == history.Refused:
+		s.result = refused
+	case l.Status != 0:
+		s.result = failed
+	default:
+		s.result = unanswered
+	}
+	return s
+}
+
+// IsError reports whether the request has failed or was refused.
+func (s Sample) IsError() bool { return s.result != succeeded }
+
+// Latency returns the time that the request took.
+func (s Sample) Latency() time.Duration { return time.Duration(s.Ended-s.Sent) * time.Microsecond }
+
+// Window selects the requests of a part of the history. The zero Window selects all requests.
+type Window struct {
+	From, To int64
+	// IsFaulty adds the requests that were in flight at From or at To, because a fault in the window can have affected them.
+	IsFaulty bool
+}
+
+// Contains reports whether the window selects a request.
+func (w Window) Contains(s Sample) bool {
+	switch {
+	case w == Window{}:
+		return true
+	case w.IsFaulty:
+		return s.Ended >= w.From && s.Sent < w.To
+	}
+	return s.Sent >= w.From && s.Ended < w.To
+}
+
+// requestLog holds the requests of one group.
+type requestLog struct {
+	total   Stats
+	samples []Sample
+}
+
+func (l *requestLog) statsIn(w Window) (s Stats) {
+	if w == (Window{}) {
+		return l.total
+	}
+	for _, sample := range l.samples {
+		if w.Contains(sample) {
+			s.addSample(sample)
+		}
+	}
+	return s
+}
+
+// requestLogs holds a log for each key. The zero value is ready for use.
+type requestLogs[K comparable] map[K]*requestLog
+
+func (logs *requestLogs[K]) add(key K, sample Sample) {
+	if *logs == nil {
+		*logs = requestLogs[K]{}
+	}
+	log := (*logs)[key]
+	if log == nil {
+		log = &requestLog{}
+		(*logs)[key] = log
+	}
+	log.total.addSample(sample)
+	log.samples = append(log.samples, sample)
+}
+
+// SamplesOf returns the finished requests of a group, in the order in which they were sent.
+func (t *Tally) SamplesOf(group string) (samples []Sample) {
+	t.mu.Lock()
+	if log := t.byGroup[group]; log != nil {
+		samples = slices.Clone(log.samples)
+	}
+	if IsUserGroup(group) {
+		for _, log := range t.users.logsOf(group, nil) {
+			samples = append(samples, log.samples...)
+		}
+	}
+	t.mu.Unlock()
+	slices.SortStableFunc(samples, func(a, b Sample) int { return cmp.Compare(a.Sent, b.Sent) })
+	return samples
+}

@@ -1,0 +1,171 @@
+package measure
+
+import (
+	"math"
+	"time"
+
+	"github.com/posternhq/postern/chaos/calls"
+	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/chaos/staleness"
+)
+
+// Service is a kind of request that every run describes.
+type Service struct {
+	// Group is the name by which probes select the requests.
+	Group string `json:"requests"`
+	Label string `json:"-"`
+}
+
+// Services lists the kinds of requests, in the order of the output.
+var Services = []Service{
+	{calls.Own, "your requests"},
+	{history.Edges, "API calls"},
+	{calls.Writes, "writes"},
+	{history.DNS, "DNS queries"},
+}
+
+// Effect is what clients saw around one fault.
+type Effect struct {
+	Step  string `json:"step"`
+	Fault string `json:"fault"`
+	// From and To count from the start of the history. To is nil while the fault lasts.
+	From staleness.Duration  `json:"from_ms"`
+	To   *staleness.Duration `json:"to_ms"`
+	// IsBackground is true if the figures include the effects of a later fault.
+	IsBackground bool `json:"includes_later_faults,omitempty"`
+	// Services omits the kinds of requests that nobody has sent.
+	Services []ServiceEffect `json:"services"`
+}
+
+// ServiceEffect is what the clients of one service saw around a fault.
+type ServiceEffect struct {
+	Service
+	Periods  map[experiment.Period]Figures `json:"periods"`
+	Recovery Recovery                      `json:"recovery"`
+}
+
+// Figures describes the requests of one period. A figure is nil if there were too few requests for it.
+type Figures struct {
+	Requests int `json:"requests"`
+	Errors   int `json:"errors"`
+	// Rate is the number of requests that were sent per second.
+	Rate         *float64 `json:"per_second"`
+	ErrorPercent *float64 `json:"error_percent"`
+	P50          *Latency `json:"p50"`
+	P99          *Latency `json:"p99"`
+	Max          *Latency `json:"max"`
+	// Staleness is nil for a service without places, and for a period without an observed change.
+	Staleness *Staleness `json:"staleness"`
+}
+
+// Latency is a percentile of the latencies.
+type Latency struct {
+	Time staleness.Duration `json:"ms"`
+	// IsFailure is true if the percentile falls on requests without a usable response, which count as calls.RequestTimeout.
+	IsFailure bool `json:"failed,omitempty"`
+}
+
+// Staleness is the longest time until a write of a period was visible at a place.
+type Staleness struct {
+	// Time is 0 if it was shorter than Resolution.
+	Time         staleness.Duration `json:"max_ms"`
+	Resolution   staleness.Duration `json:"resolution_ms"`
+	Place        string             `json:"place"`
+	IsLowerBound bool               `json:"lower_bound"`
+}
+
+// MinRequests is the least number of requests from which a rate, a share or a median is computed.
+const MinRequests = 5
+
+// minRequestsForP99 is the number of requests below which the 99th percentile would only be the slowest request.
+const minRequestsForP99 = 100
+
+func (s *Set) effectOf(f Fault, samples map[string][]calls.Sample) Effect {
+	e := Effect{
+		Step:         f.Name,
+		Fault:        f.Step.Fault,
+		From:         microseconds(f.During().From),
+		IsBackground: f.IsBackground,
+		Services:     []ServiceEffect{},
+	}
+	if to := f.During().To; to != Ongoing {
+		e.To = new(microseconds(to))
+	}
+	stale := map[experiment.Period]staleness.Summary{}
+	for period, w := range f.Periods {
+		stale[period] = s.Staleness.SummaryBetween(w.From, w.To)
+	}
+	for _, service := range Services {
+		all := samples[service.Group]
+		if len(all) == 0 {
+			continue
+		}
+		effect := ServiceEffect{Service: service, Periods: map[experiment.Period]Figures{}, Recovery: recoveryOf(f, all)}
+		for period, w := range f.Periods {
+			figures := figuresOf(s.Calls.StatsIn(service.Group, w))
+			if figures.Requests >= MinRequests {
+				figures.Rate = rateIn(w, all, service.Group != calls.Own)
+			}
+			figures.Staleness = worstStaleness(stale[period], service.Group)
+			effect.Periods[period] = figures
+		}
+		e.Services = append(e.Services, effect)
+	}
+	return e
+}
+
+func figuresOf(stats calls.Stats) Figures {
+	latency := func(fraction float64, minRequests int) *Latency {
+		if stats.Calls < minRequests {
+			return nil
+		}
+		return &Latency{Time: staleness.Duration(stats.Quantile(fraction)), IsFailure: stats.IsUnansweredAt(fraction)}
+	}
+	f := Figures{
+		Requests: stats.Calls,
+		Errors:   stats.ErrorCount(),
+		P50:      latency(0.5, MinRequests),
+		P99:      latency(0.99, minRequestsForP99),
+		Max:      latency(1, 1),
+	}
+	if stats.Calls >= MinRequests {
+		f.ErrorPercent = new(stats.ErrorRate())
+	}
+	return f
+}
+
+// minRest is the shortest pause that can be a rest of a simulation's load.
+const minRest = 3 * time.Second
+
+// rateIn returns the requests per second in a window, without the time before the client's first request and after its last.
+// If mayRest is true, long pauses do not count either.
+func rateIn(w calls.Window, samples []calls.Sample, mayRest bool) *float64 {
+	rest := max(minRest.Microseconds(), 4*medianGap(samples))
+	var sent, elapsed int64
+	for i := 1; i < len(samples); i++ {
+		from, to := samples[i-1].Sent, samples[i].Sent
+		if mayRest && to-from > rest {
+			continue
+		}
+		elapsed += max(min(to, w.To)-max(from, w.From), 0)
+		if to >= w.From && to < w.To {
+			sent++
+		}
+	}
+	if elapsed == 0 {
+		return nil
+	}
+	return new(math.Round(1e8*float64(sent)/float64(elapsed)) / 100)
+}
+
+// worstStaleness returns the staleness of the slowest place that serves a group of requests, or nil.
+func worstStaleness(s staleness.Summary, group string) (worst *Staleness) {
+	for _, p := range s.Places {
+		serves := p.DNS && group == history.DNS || !p.DNS && group == history.Edges
+		if serves && p.Visible.Count() > 0 && (worst == nil || p.Quantile(1) > worst.Time) {
+			worst = &Staleness{Time: p.Quantile(1), Resolution: p.Interval, Place: p.Name, IsLowerBound: p.IsLowerBound()}
+		}
+	}
+	return worst
+}

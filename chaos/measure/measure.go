@@ -1,0 +1,77 @@
+// Package measure derives all figures of a run from its history: what clients saw before, during and after each fault, how
+// long they took to recover, how stale the answers were, and who led. Real and simulated runs, probes and reports all use it.
+//
+// The package only describes a run. Package check judges the guarantees, and package runner the probes.
+package measure
+
+import (
+	"sync"
+	"time"
+
+	"github.com/posternhq/postern/chaos/calls"
+	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/chaos/leadership"
+	"github.com/posternhq/postern/chaos/staleness"
+)
+
+// Set holds the measurements of one history. It is safe for concurrent use.
+type Set struct {
+	// Epoch is the start of the history.
+	Epoch      time.Time
+	Calls      calls.Tally
+	Staleness  staleness.Tracker
+	Leadership leadership.Tracker
+
+	mu sync.Mutex
+	// faultStarts and faultEnds hold the history's Fault and Healed lines.
+	faultStarts []history.Line
+	faultEnds   []history.Line
+}
+
+// Add adds the next line of the history.
+func (s *Set) Add(l history.Line) {
+	s.Calls.Add(l)
+	s.Staleness.Add(l)
+	s.Leadership.Add(l)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch l.Kind {
+	case history.Fault:
+		s.faultStarts = append(s.faultStarts, l)
+	case history.Healed:
+		s.faultEnds = append(s.faultEnds, l)
+	}
+}
+
+// Offset converts a time to the microseconds of the history.
+func (s *Set) Offset(t time.Time) int64 { return t.Sub(s.Epoch).Microseconds() }
+
+// Summary holds the figures of a run.
+type Summary struct {
+	// Effects describes the first faults, and MoreEffects counts the remaining faults.
+	Effects     []Effect
+	MoreEffects int
+	Staleness   staleness.Summary
+	Leadership  leadership.Summary
+}
+
+// maxEffects limits the faults that a Summary describes, because each costs a pass over the history.
+const maxEffects = 20
+
+// Summary describes the history so far, in which the steps have injected their faults.
+func (s *Set) Summary(steps []Step) Summary {
+	summary := Summary{
+		Effects:     []Effect{},
+		MoreEffects: max(len(steps)-maxEffects, 0),
+		Staleness:   s.Staleness.Summary(),
+		Leadership:  s.Leadership.Summary(),
+	}
+	samples := map[string][]calls.Sample{}
+	for _, service := range Services {
+		samples[service.Group] = s.Calls.SamplesOf(service.Group)
+	}
+	for _, f := range s.Faults(steps)[:min(len(steps), maxEffects)] {
+		summary.Effects = append(summary.Effects, s.effectOf(f, samples))
+	}
+	return summary
+}

@@ -1,0 +1,92 @@
+package measure
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/posternhq/postern/chaos/experiment"
+)
+
+// Columns names the columns of Effect.Rows.
+var Columns = []string{"Clients", "Period", "Requests", "Rate", "Errors", "p50", "p99", "Max", "Stale for", "Recovery"}
+
+// tooFew stands for a figure that needs more requests.
+const tooFew = "too few"
+
+// Title says which fault the effect belongs to.
+func (e Effect) Title() string {
+	title := fmt.Sprintf("%s, from %v", e.Fault, e.From)
+	if e.To != nil {
+		title += fmt.Sprintf(" to %v", *e.To)
+	}
+	if e.IsBackground {
+		title += ", together with later faults"
+	}
+	return title
+}
+
+// Rows formats the effect as a table for the terminal and the report.
+func (e Effect) Rows() (rows [][]string) {
+	for _, s := range e.Services {
+		for _, period := range experiment.Periods {
+			var label, recovery string
+			switch period {
+			case experiment.PeriodBefore:
+				label = s.Label
+			case experiment.PeriodDuring:
+				recovery = s.Recovery.String()
+			}
+			row := append([]string{label, string(period)}, s.Periods[period].cells()...)
+			rows = append(rows, append(row, recovery))
+		}
+	}
+	return rows
+}
+
+func (f Figures) cells() []string {
+	if f.Requests == 0 {
+		return []string{"0", "", "", "", "", "", ""}
+	}
+	rate := tooFew
+	if f.Rate != nil {
+		rate = FormatNumber(*f.Rate) + "/s"
+	}
+	errors := fmt.Sprintf("%d of %d", f.Errors, f.Requests)
+	if f.ErrorPercent != nil {
+		errors = FormatNumber(*f.ErrorPercent) + "%"
+	}
+	return []string{strconv.Itoa(f.Requests), rate, errors, f.P50.String(), f.P99.String(), f.Max.String(), f.Staleness.String()}
+}
+
+// FormatNumber rounds a number to two significant digits, but keeps all digits before the point.
+func FormatNumber(value float64) string {
+	if value >= 10 {
+		return strconv.FormatFloat(value, 'f', 0, 64)
+	}
+	return strconv.FormatFloat(value, 'g', 2, 64)
+}
+
+func (l *Latency) String() string {
+	switch {
+	case l == nil:
+		return tooFew
+	case l.IsFailure:
+		return "failed"
+	case time.Duration(l.Time) < 10*time.Millisecond:
+		return FormatNumber(1000*time.Duration(l.Time).Seconds()) + "ms"
+	}
+	return l.Time.String()
+}
+
+func (s *Staleness) String() string {
+	switch {
+	case s == nil:
+		return ""
+	case s.IsLowerBound:
+		return "over " + s.Time.String() + " at " + s.Place
+	case s.Time < s.Resolution:
+		return "under " + s.Resolution.String()
+	}
+	return s.Time.String() + " at " + s.Place
+}

@@ -1,0 +1,102 @@
+package verdict
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/posternhq/postern/chaos/check"
+	"github.com/posternhq/postern/chaos/runner"
+	"github.com/posternhq/postern/internal/display/wording"
+)
+
+// These results occur only in a Probe, and do not change the exit code.
+const (
+	// HeldOnlyOverall means that a probe has met its tolerance over the whole run, but has missed it during a fault.
+	HeldOnlyOverall Result = "held only overall"
+	// Measured is the result of a probe without a tolerance.
+	Measured Result = "measured"
+)
+
+// Probe is the result of one probe. For a probe that ran repeatedly, it is the first deviation, or else the last result.
+type Probe struct {
+	Name   string `json:"name"`
+	Result Result `json:"result"`
+	// Observed describes the probe's value and its tolerance.
+	Observed string `json:"observed"`
+	// Value is the result of a measurement, in milliseconds or percent.
+	Value *float64    `json:"value,omitempty"`
+	Run   *runner.Run `json:"-"`
+}
+
+// decisiveRuns returns one run of each probe of the hypothesis, and then the probes among the steps.
+func decisiveRuns(j *runner.Journal) (runs []*runner.Run) {
+	states := j.SteadyStates
+	checks := slices.Concat([]*runner.HypothesisCheck{states.Before}, checksUnderFaults(j), []*runner.HypothesisCheck{states.Recovered})
+	for _, state := range checks {
+		if state == nil {
+			continue
+		}
+		for i, r := range state.Probes {
+			if i == len(runs) {
+				runs = append(runs, r)
+			} else if !hasDeviated(runs[i]) {
+				runs[i] = r
+			}
+		}
+	}
+	for _, r := range slices.Concat(j.Run, j.Rollbacks) {
+		if isProbe(r) && (r.Tolerance() != nil || r.PosternProvider() != nil) {
+			runs = append(runs, r)
+		}
+	}
+	return runs
+}
+
+func hasDeviated(r *runner.Run) bool { return r.ToleranceMet != nil && !*r.ToleranceMet }
+
+func missedDuringFault(r *runner.Run) bool { return r.MissedDuring != nil }
+
+// addProbes lists the probes, and adds a sentence for each probe whose pass hides the effect of a fault.
+func (o *Outcome) addProbes(j *runner.Journal, guarantees []check.Verdict) {
+	for _, r := range decisiveRuns(j) {
+		probe := probeOf(r, guarantees)
+		o.Probes = append(o.Probes, probe)
+		if probe.Result == HeldOnlyOverall {
+			o.Sentence += fmt.Sprintf(" The probe %q missed its tolerance during the step %q, with %s; to fail such a run, add period: during.",
+				probe.Name, r.MissedDuring.Step, formatMeasurement(r.PosternProvider(), r.MissedDuring.Value))
+		}
+	}
+}
+
+func probeOf(r *runner.Run, guarantees []check.Verdict) Probe {
+	probe := Probe{Name: r.Name(), Result: Held, Observed: DescribeObserved(r), Run: r}
+	p := r.PosternProvider()
+	if value, isNumber := r.Output.(float64); isNumber && p != nil {
+		probe.Value = &value
+	}
+	switch {
+	case p != nil && p.Guarantee > 0 && !r.IsDry() && len(guarantees) > 0:
+		v := verdictOf(p.Guarantee, guarantees)
+		probe.Result = Result(v.Result)
+		probe.Observed = fmt.Sprintf("%s (%s)", v.Title, wording.Counted(v.Checked, "observation"))
+	case hasDeviated(r):
+		probe.Result = Deviated
+	case r.FailedToRun() || r.IsPostponed() || r.IsDry():
+		probe.Result = NotChecked
+	case r.ToleranceMet == nil:
+		probe.Result = Measured
+	case p == nil:
+		// The output of a program or a server may be a secret, and the description is printed to CI logs.
+		output, _ := r.Output.(map[string]any)
+		probe.Observed = fmt.Sprint("status ", output["status"])
+		if _, isProcess := output["stdout"]; isProcess {
+			probe.Observed = fmt.Sprint("exit code ", output["status"])
+		}
+	case p.IsMeasurement():
+		probe.Observed += "; the tolerance is " + DescribeExpected(r)
+		if missedDuringFault(r) {
+			probe.Result = HeldOnlyOverall
+		}
+	}
+	return probe
+}
