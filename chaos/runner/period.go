@@ -143,15 +143,15 @@ func (r *execution) faultsOf(p *experiment.Postern) []measure.Fault {
 	})
 }
 
-// awaitPeriod waits until the probe's faults have ended, as far as they end by themselves. For the period after the faults, it
-// then waits for MinTimeAfter.
+// awaitPeriod waits until the probe's faults have ended, as far as they end by themselves. A period without an end must have
+// lasted for MinTimeAfter.
 func (r *execution) awaitPeriod(ctx context.Context, p *experiment.Postern) {
 	if p.Period == experiment.PeriodBefore {
 		return
 	}
 	isIncomplete := func(f measure.Fault) bool {
 		if f.Cleared.IsZero() {
-			return f.IsTimed
+			return f.IsTimed || r.cfg.Sched.Now().Sub(f.End) < MinTimeAfter
 		}
 		return p.Period == experiment.PeriodAfter && r.cfg.Measures.Offset(r.cfg.Sched.Now().Add(-MinTimeAfter)) < f.During().To
 	}

@@ -27,7 +27,7 @@ const (
 	Ink Style = "ink"
 	// Grid is the style of the grid lines behind the data.
 	Grid Style = "grid"
-	// Shade is the style of a bar that marks a range behind the data.
+	// Shade is the style of a bar that marks a range behind the data. Only pages define it, so it needs Unstyled.
 	Shade Style = "shade"
 	// Dashed is added to another style, as in Series(1) + " " + Dashed.
 	Dashed Style = "dashed"
@@ -49,7 +49,6 @@ func New(width, height int, title string) *Drawing {
 	d.styleFrom = d.b.Len()
 	d.b.WriteString("<style>\n")
 	d.b.WriteString(".paper{fill:#fff} text{fill:#333} .ink{stroke:#333} .grid{stroke:#e4e7eb} path{fill:none;stroke-linejoin:round} path,.key{stroke-width:2} .dashed{stroke-dasharray:5 4}\n")
-	d.b.WriteString(".shade{fill:#7d54b0;opacity:.13}\n")
 	for i, color := range colors {
 		fmt.Fprintf(&d.b, "rect.s%d{fill:%s} path.s%d,line.s%d{stroke:%s}\n", i, color, i, i, color)
 	}
@@ -119,7 +118,8 @@ func (d *Drawing) String() string { return d.b.String() + "</svg>\n" }
 // security policy forbids inline styles. The page's own style sheet must style the drawing's classes.
 func (d *Drawing) Unstyled() string {
 	svg := d.String()
-	return svg[:d.styleFrom] + svg[d.styleTo:]
+	// HTML needs no namespace.
+	return strings.Replace(svg[:d.styleFrom], ` xmlns="http://www.w3.org/2000/svg"`, "", 1) + svg[d.styleTo:]
 }
 
 // LogTicks returns round numbers from low to high as ticks of a logarithmic
