@@ -60,6 +60,8 @@ type Lab struct {
 	// so that an older status never replaces a newer one.
 	crashed    []string
 	crashCheck sync.Mutex
+	// nonvoters contains the nodes that replicate the log without voting.
+	nonvoters []string
 	// voters is the last Voters line in the history.
 	voters history.Line
 
@@ -83,7 +85,11 @@ func Open(dir string, record *history.Recorder) (*Lab, error) {
 		corrupted:     map[string]bool{},
 	}
 	l.deniedBefore = l.staleDenialsByEdge(context.Background())
-	l.faultyBefore = l.faultyMembers(context.Background())
+	var status processes.Status
+	// Ignore the error. The run's own checks report a supervisor that does not respond.
+	_ = l.client.Call(context.Background(), http.MethodGet, "/status", nil, &status)
+	l.faultyBefore = faultyMembers(status)
+	l.nonvoters = nonvotersOf(status)
 	return l, l.reloadMembers()
 }
 

@@ -68,7 +68,7 @@ func (l *Lab) recordVoters(members []processes.Member) {
 	line := history.Line{Kind: history.Voters}
 	for _, m := range members {
 		switch {
-		case m.Role != fault.Node:
+		case m.Role != fault.Node, slices.Contains(l.nonvoters, m.Name):
 		case m.Unfinished != "" || slices.Contains(l.faultyBefore, m.Name) || slices.Contains(l.crashed, m.Name):
 			line.Values = append(line.Values, m.Name)
 		default:
@@ -81,11 +81,19 @@ func (l *Lab) recordVoters(members []processes.Member) {
 	}
 }
 
+// nonvotersOf returns the nodes that do not vote. It omits a node that is being added, which may vote at any moment.
+func nonvotersOf(status processes.Status) (names []string) {
+	described := status.Describe().Members
+	for i, m := range status.Members {
+		if described[i].IsNonvoter && m.Unfinished == "" {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
 // faultyMembers returns the processes that do not run, or that a fault of the supervisor names.
-func (l *Lab) faultyMembers(ctx context.Context) (names []string) {
-	var status processes.Status
-	// Ignore the error. The run's own checks report a supervisor that does not respond.
-	_ = l.client.Call(ctx, http.MethodGet, "/status", nil, &status)
+func faultyMembers(status processes.Status) (names []string) {
 	for _, m := range status.Members {
 		if m.State != processes.Running {
 			names = append(names, m.Name)
@@ -116,6 +124,10 @@ func (l *Lab) recordCrashedNodes(ctx context.Context) {
 		return
 	}
 	l.mu.Lock()
+	// Without a leader, the voters cannot change, and the status may not list them.
+	if status.Leader != "" {
+		l.nonvoters = nonvotersOf(status)
+	}
 	l.crashed = nil
 	for _, m := range status.Members {
 		if m.State == processes.Ended && len(m.Crashes) > 0 {

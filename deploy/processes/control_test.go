@@ -13,7 +13,9 @@ import (
 
 func TestRefusalStatesMissingLeader(t *testing.T) {
 	faults := NewFaults(FaultsConfig{
-		Members: func(context.Context) []fault.Member { return []fault.Member{{Name: "n1", Role: fault.Node}} },
+		Members: func(context.Context, fault.Targets) []fault.Member {
+			return []fault.Member{{Name: "n1", Role: fault.Node}}
+		},
 	})
 	for target, want := range map[string]bool{"leader": true, "n7": false} {
 		recorder := httptest.NewRecorder()

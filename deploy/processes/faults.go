@@ -20,8 +20,9 @@ import (
 
 // FaultsConfig configures Faults.
 type FaultsConfig struct {
-	// Members returns the current members, including those that are not running.
-	Members func(ctx context.Context) []fault.Member
+	// Members returns the current members, including those that are not running. It may omit the details that the
+	// selectors do not depend on.
+	Members func(ctx context.Context, selectors fault.Targets) []fault.Member
 	// Addresses returns where each member listens.
 	Addresses func() map[string][]string
 	// Endpoint returns the address and secret of a member's admin listener. running is false if the member
@@ -200,7 +201,7 @@ func (f *Faults) addFault(ctx context.Context, w Wanted) (Added, error) {
 	if w.Fault.Kind == "" {
 		return Added{}, usageError("fault: must be the text of one")
 	}
-	resolved, err := w.Fault.Resolve(f.cfg.Members(ctx))
+	resolved, err := w.Fault.Resolve(f.cfg.Members(ctx, slices.Concat(w.Fault.On, w.Fault.To)))
 	if err != nil {
 		return Added{}, usageError("%w", err)
 	}

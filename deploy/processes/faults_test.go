@@ -54,7 +54,7 @@ func newParty(t *testing.T, names ...string) *party {
 		p.sets[name], p.admins[name] = set, strings.TrimPrefix(admin.URL, "http://")
 	}
 	p.Faults = NewFaults(FaultsConfig{
-		Members: func(context.Context) (members []fault.Member) {
+		Members: func(context.Context, fault.Targets) (members []fault.Member) {
 			for name := range p.sets {
 				members = append(members, fault.Member{Name: name, Role: fault.Node, Leader: name == "n1"})
 			}

@@ -30,7 +30,7 @@ func (s *Supervisor) selectMembers(ctx context.Context, selectors []string) ([]*
 	if err != nil {
 		return nil, usageError("%w", err)
 	}
-	names, err := parsed.Resolve(s.faultMembers(ctx))
+	names, err := parsed.Resolve(s.faultMembers(ctx, parsed))
 	if err != nil {
 		return nil, usageError("%w", err)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/posternhq/postern/deploy/setup"
 	"github.com/posternhq/postern/internal/display/condition"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/sched"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -197,6 +198,19 @@ func (s *Supervisor) fetchClusterStatus(ctx context.Context) *adminv1.StatusResp
 	return best
 }
 
+// versionInterval is how often the supervisor stores the versions of the members.
+const versionInterval = 2 * time.Second
+
+// rememberVersions keeps lastKnown recent until ctx ends, so that the status still has versions after the nodes die.
+func (s *Supervisor) rememberVersions(ctx context.Context) error {
+	for {
+		s.fetchClusterStatus(ctx)
+		if !sched.Sleep(ctx, versionInterval) {
+			return nil
+		}
+	}
+}
+
 // isBetterInformed compares the statuses of two nodes. b does not come from a leader.
 func isBetterInformed(a, b *adminv1.StatusResponse) bool {
 	if a.GetLeader() != "" || b.GetLeader() != "" {
@@ -274,9 +288,13 @@ func ownerOf(place string) string {
 	return name
 }
 
-// faultMembers returns the members in the form that fault selectors match against.
-func (s *Supervisor) faultMembers(ctx context.Context) []fault.Member {
-	cluster := s.fetchClusterStatus(ctx)
+// faultMembers returns the members in the form that fault selectors match against. It asks the nodes only if one of
+// the selectors requires that, because a response over slow links would delay the start of a fault.
+func (s *Supervisor) faultMembers(ctx context.Context, selectors fault.Targets) []fault.Member {
+	var cluster *adminv1.StatusResponse
+	if slices.ContainsFunc(selectors, needsClusterStatus) {
+		cluster = s.fetchClusterStatus(ctx)
+	}
 	down := map[string]bool{}
 	for _, m := range s.listMembers() {
 		paused, _ := m.flags()
@@ -298,4 +316,10 @@ func (s *Supervisor) faultMembers(ctx context.Context) []fault.Member {
 		})
 	}
 	return out
+}
+
+// needsClusterStatus reports whether a selector depends on which node leads, or on the node that an edge uses.
+func needsClusterStatus(selector string) bool {
+	dependsOnLeader := []string{"leader", "follower", "followers", "majority", "minority"}
+	return slices.Contains(dependsOnLeader, selector) || strings.HasPrefix(selector, "edges of ")
 }

@@ -305,6 +305,7 @@ func (s *Supervisor) Run(ctx context.Context, report func(Progress)) (err error)
 	if err = s.startCluster(ctx, report); err == nil {
 		services.Go(func() error { return s.stopIfStateFileDeleted(inner) })
 		services.Go(func() error { return s.limitLogs(inner) })
+		services.Go(func() error { return s.rememberVersions(inner) })
 		services.Go(func() error { return s.watchCARotation(inner) })
 		select {
 		case <-ctx.Done():
