@@ -9,7 +9,6 @@ import (
 	"github.com/posternhq/postern/chaos/calls"
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/usertraffic"
-	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/sched"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
@@ -33,7 +32,7 @@ type networkWatch struct {
 func newNetworkWatch(e *experiment.Experiment, admin adminv1.AdminClient, tally *calls.Tally) *networkWatch {
 	affectsClients := func(a *experiment.Activity) bool {
 		p := a.Provider.Postern
-		return p != nil && p.Fault.Kind == fault.Link && slices.Contains(slices.Concat(p.Fault.On, p.Fault.To), fault.Clients)
+		return p != nil && p.Fault.IsOnClientLink()
 	}
 	return &networkWatch{
 		admin:      admin,

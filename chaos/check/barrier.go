@@ -16,7 +16,7 @@ type barrierChecker struct {
 	// dnsWait is the last wait for DNS alone.
 	dnsWait history.Line
 	// disturbed contains the parts of the cluster that have had a fault.
-	disturbed partSet
+	disturbed fault.Parts
 	// reversible is set after a fault that can hide a DNS change that was already visible.
 	reversible bool
 }
@@ -48,7 +48,7 @@ func (b *barrierChecker) checkDecision(l history.Line) {
 		b.recordViolation(fmt.Sprintf("%s decided by version %d after the wait for %d was done", l.Target, l.Version, wait.Version),
 			wait, l)
 	}
-	if b.disturbed&(partNodes|partEdges) != 0 {
+	if b.disturbed&(fault.PartNodes|fault.PartEdges) != 0 {
 		b.countObservation()
 	}
 }

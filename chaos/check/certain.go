@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/internal/fault"
 )
 
 // certainFaults tracks when faults are certainly in force. A checker that excuses a failure may use the whole period
@@ -76,9 +77,9 @@ func (c *certainFaults) inForce(key string) *certainty {
 func appliedByAny(f history.Line, names []string) bool {
 	return slices.ContainsFunc(names, func(name string) bool {
 		if corruptsSnapshots(f) {
-			return clusterPartOf(name) == partNodes
+			return fault.PartsOf(name) == fault.PartNodes
 		}
-		return clusterPartOf(name) == partEdges && slices.Contains(f.Members, name)
+		return fault.PartsOf(name) == fault.PartEdges && slices.Contains(f.Members, name)
 	})
 }
 

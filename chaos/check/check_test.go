@@ -63,9 +63,10 @@ func line(t *testing.T, text string) history.Line {
 const (
 	crash = "15 15 fault key=1 value=process_n1_kill members=n1\n"
 	// An edge with a staleness bound of a second is cut off from both nodes.
-	bounded = "0 0 bound at=edge1 within=1000\n0 0 state at=n1 version=1\n0 0 state at=n2 version=1\n1 1 fault key=1 value=links_edge1_n1,n2_cut members=edge1,n1,n2\n"
-	spoiled = "1 2 write key=api value=a version=5\n3 3 fault key=1 value=snapshots_edge1_unsigned members=edge1\n"
-	imposed = "3 3 imposed key=1\n"
+	unconfirmed = "0 0 bound at=edge1 within=1000\n0 0 state at=n1 version=1\n0 0 state at=n2 version=1\n1 1 fault key=1 value=links_edge1_n1,n2_cut members=edge1,n1,n2\n"
+	bounded     = unconfirmed + imposed
+	spoiled     = "1 2 write key=api value=a version=5\n3 3 fault key=1 value=snapshots_edge1_unsigned members=edge1\n"
+	imposed     = "3 3 imposed key=1\n"
 )
 
 func TestVerdicts(t *testing.T) {
@@ -137,7 +138,9 @@ func TestVerdicts(t *testing.T) {
 		{8, "served before the end", bounded + "4000 4001 invoke at=edge1 version=5\n4100 4100 lifted key=1", Violated, 2},
 		{8, "the fault was not renewed in time", bounded + "3500 3501 invoke at=edge1 outcome=refused\n4000 4001 invoke at=edge1 version=5\n4100 4100 lapsed key=1 members=edge1", NotExercised, 0},
 		{8, "a node's copy was not renewed in time", bounded + "4000 4001 invoke at=edge1 version=5\n4100 4100 lapsed key=1 members=n1", Violated, 2},
-		{8, "the fault began late", bounded + "3500 3500 imposed key=1\n4000 4001 invoke at=edge1 version=5", NotExercised, 0},
+		{8, "serves before the fault is confirmed", unconfirmed + "4000 4001 invoke at=edge1 version=5\n4500 4500 imposed key=1", NotExercised, 0},
+		{8, "serves behind a firewall", strings.ReplaceAll(bounded, "_cut", "_firewall") + "4000 4001 invoke at=edge1 version=5", Violated, 2},
+		{8, "the fault began late", unconfirmed + "3500 3500 imposed key=1\n4000 4001 invoke at=edge1 version=5", NotExercised, 0},
 		{8, "restarts without its fault", bounded + "3900 3900 returning key=2 members=edge1\n4000 4001 invoke at=edge1 version=5\n4100 4100 healed key=2\n4200 4201 invoke at=edge1 version=5", NotExercised, 0},
 		{8, "serves long after a restart", bounded + "3900 3900 returning key=2 members=edge1\n4100 4100 healed key=2\n7000 7001 invoke at=edge1 version=5", Violated, 2},
 		{8, "a node restarts", bounded + "3900 3900 returning key=2 members=n1\n4000 4001 invoke at=edge1 version=5", Violated, 2},
@@ -207,6 +210,8 @@ func TestExercises(t *testing.T) {
 		{"links edge1 n1,n2 cut", "edge1,n1,n2", []int{3, 4, 5, 6, 8, 10, 11, 13, 15}},
 		{"disk edge1 full", "edge1", []int{3, 4, 5, 6, 8, 10, 11, 13, 15}},
 		{"links dns1 n1 loss 5%", "dns1,n1", []int{5, 9, 11}},
+		{"zone us-west-2a down", "clients", nil},
+		{"function orders status 503", "clients", nil},
 		{"links clients n1 loss 5%", "clients,n1", []int{2, 14}},
 		{"links clients dns1 loss 5%", "clients,dns1", []int{5, 9, 11}},
 		{"links clients edge1 cut", "clients,edge1", nil},

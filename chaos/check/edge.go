@@ -301,7 +301,7 @@ func (s *stalenessChecker) add(l history.Line) {
 			continue
 		}
 		certain := s.faults.certain.inForce(f.Key)
-		if certain == nil || time.Duration(l.Call-certain.since)*time.Microsecond < bound+faultMargin {
+		if certain == nil || !certain.confirmed || time.Duration(l.Call-certain.since)*time.Microsecond < bound+faultMargin {
 			continue
 		}
 		s.countObservation()
@@ -315,7 +315,7 @@ func (s *stalenessChecker) add(l history.Line) {
 // isolatesEdge reports whether a fault cuts an edge off from all nodes.
 func (s *stalenessChecker) isolatesEdge(line history.Line, edge string) bool {
 	f, err := fault.Parse(line.Value)
-	if err != nil || f.Kind != fault.Link || !f.Both || f.Effect != fault.Cut && f.Effect != fault.Blackhole {
+	if err != nil || !f.Both || !f.Has(fault.BlocksDials) {
 		return false
 	}
 	from, to := f.On, f.To

@@ -9,42 +9,33 @@ import (
 	"github.com/posternhq/postern/internal/fault"
 )
 
-// partSet is a set of the parts of a cluster that a fault can disturb.
-type partSet uint8
-
-const (
-	partNodes partSet = 1 << iota
-	partEdges
-	partDNS
-	// partClients are the clients of nodes, whose requests or responses may be lost.
-	partClients
-)
-
 // exerciseRequirements lists, for each guarantee, the parts of the cluster that a fault must disturb for the run to
 // test that guarantee. One of the parts is enough. The field takes describes the requirement in words, for
 // the report.
 var exerciseRequirements = [...]struct {
-	disturbed partSet
+	disturbed fault.Parts
 	takes     string
 }{
-	1: {partNodes, "a fault of a node, and a read of earlier writes after all faults are cleared"},
-	2: {partNodes | partClients, "a fault of a node or of its clients' connections, and reads or writes after it"},
-	3: {partNodes | partEdges, "a fault of a node or an edge, and calls after it"},
-	4: {partNodes | partEdges, "a fault of a node or an edge, and calls after it"},
-	5: {partNodes | partEdges | partDNS, "a fault of a node, an edge or DNS, a wait, and calls or DNS queries after both"},
-	6: {partEdges, "bad snapshots for an edge that is called"},
-	7: {partNodes, "a fault that leaves the cluster without a leader, and calls or DNS queries meanwhile"},
-	8: {partEdges, "an edge with a staleness bound, cut off from all nodes for longer than that, and calls to it"},
-	9: {partNodes | partDNS, "a fault of a node or of DNS, and DNS queries after it. " +
+	1: {fault.PartNodes, "a fault of a node, and a read of earlier writes after all faults are cleared"},
+	2: {fault.PartNodes | fault.PartClients, "a fault of a node or of its clients' connections, and reads or writes after it"},
+	3: {fault.PartNodes | fault.PartEdges, "a fault of a node or an edge, and calls after it"},
+	4: {fault.PartNodes | fault.PartEdges, "a fault of a node or an edge, and calls after it"},
+	5: {fault.PartNodes | fault.PartEdges | fault.PartDNS, "a fault of a node, an edge or DNS, a wait, " +
+		"and calls or DNS queries after both"},
+	6: {fault.PartEdges, "bad snapshots for an edge that is called"},
+	7: {fault.PartNodes, "a fault that leaves the cluster without a leader, and calls or DNS queries meanwhile"},
+	8: {fault.PartEdges, "an edge with a staleness bound, cut off from all nodes for longer than that, and calls to it"},
+	9: {fault.PartNodes | fault.PartDNS, "a fault of a node or of DNS, and DNS queries after it. " +
 		"After a clock fault or a long DNS delay, the deadline for removed names is unknown"},
-	10: {partNodes | partEdges, "a fault of a node or an edge, a new association after it, and calls by other names at the same time"},
-	11: {partNodes | partEdges | partDNS, "a fault that is cleared, and a wait for all edges and DNS servers after it. " +
+	10: {fault.PartNodes | fault.PartEdges, "a fault of a node or an edge, a new association after it, " +
+		"and calls by other names at the same time"},
+	11: {fault.PartNodes | fault.PartEdges | fault.PartDNS, "a fault that is cleared, and a wait for all edges and DNS servers after it. " +
 		"If DNS changes propagate slowly, the run does not wait for DNS servers"},
-	12: {partNodes, "a fault of a node, and two nodes that are seen with the same version after it"},
-	13: {partEdges, "a fault of an edge, and forged calls after it"},
-	14: {partNodes | partClients, "a fault of a node or of its clients' connections, and a repeated create after it"},
-	15: {partEdges, "a fault that keeps a deployment from an edge for more than a second, and calls to that edge meanwhile"},
-	16: {partNodes, "a fault of a node, and writes that continue until one succeeds whenever a majority of the voters is healthy"},
+	12: {fault.PartNodes, "a fault of a node, and two nodes that are seen with the same version after it"},
+	13: {fault.PartEdges, "a fault of an edge, and forged calls after it"},
+	14: {fault.PartNodes | fault.PartClients, "a fault of a node or of its clients' connections, and a repeated create after it"},
+	15: {fault.PartEdges, "a fault that keeps a deployment from an edge for more than a second, and calls to that edge meanwhile"},
+	16: {fault.PartNodes, "a fault of a node, and writes that continue until one succeeds whenever a majority of the voters is healthy"},
 }
 
 // lastedLongEnough reports whether a fault has lasted long enough to count. The argument began is the history line that
@@ -69,7 +60,7 @@ type effectiveFaults struct {
 	// active faults.
 	pending, counted []history.Line
 	// past contains the parts of the cluster that the ended faults have disturbed.
-	past partSet
+	past fault.Parts
 	// missed contains the faults that lasted long enough but hit nothing. The report warns about them.
 	missed []string
 }
@@ -103,7 +94,7 @@ func (e *effectiveFaults) add(l history.Line) {
 }
 
 // disturbedParts returns the parts of the cluster that were disturbed by faults that count as tests.
-func (e *effectiveFaults) disturbedParts() partSet {
+func (e *effectiveFaults) disturbedParts() fault.Parts {
 	all := e.past
 	for _, f := range e.counted {
 		all |= disturbedParts(f)
@@ -120,56 +111,10 @@ func DelaysDNSChanges(f fault.Fault) bool {
 	return f.Recorded() && !f.IsOutage() && (f.Effect == fault.Lost || f.Effect == fault.Reorder || f.Time > Quick)
 }
 
-// disturbedParts returns the parts of the cluster that a fault can disturb. Backends are not part of the
-// cluster.
-func disturbedParts(l history.Line) (out partSet) {
-	f, err := fault.Parse(l.Value)
-	switch {
-	case err != nil:
-		// The line is not a parsable fault but an operation such as a restart. Use its Members below.
-	case f.Kind == fault.Backend || f.Kind == fault.Endpoints:
-		return 0
-	case f.Kind == fault.DNS:
-		return partDNS
-	case f.Kind == fault.Link:
-		for _, from := range f.On {
-			for _, to := range f.To {
-				switch a, b := clusterPartOf(from), clusterPartOf(to); {
-				case a == partNodes:
-					// A broken link to a node disturbs the part at its other end, because every other
-					// process depends on the nodes.
-					out |= b
-				case b == partNodes:
-					out |= a
-				case a|b == partClients|partDNS:
-					// DNS answers may be lost or duplicated.
-					out |= partDNS
-				}
-			}
-		}
-		return out
+// disturbedParts returns the parts of the cluster that a fault, or an operation such as a restart, can disturb.
+func disturbedParts(l history.Line) fault.Parts {
+	if f, err := fault.Parse(l.Value); err == nil {
+		return f.Disturbs()
 	}
-	for _, member := range l.Members {
-		out |= clusterPartOf(member)
-	}
-	// Nodes receive no snapshots.
-	if f.Kind == fault.Snapshots {
-		out &^= partNodes
-	}
-	return out
-}
-
-func clusterPartOf(member string) partSet {
-	switch {
-	case member == history.Clients:
-		return partClients
-	case strings.HasPrefix(member, "edge"):
-		return partEdges
-	case strings.HasPrefix(member, "dns"):
-		return partDNS
-	case strings.Contains(member, ":"):
-		// The member is an address outside the cluster.
-		return 0
-	}
-	return partNodes
+	return fault.PartsOf(l.Members...)
 }

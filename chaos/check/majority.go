@@ -4,18 +4,9 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/internal/fault"
-)
-
-// These limits define a mild fault, which a cluster must tolerate everywhere at once.
-const (
-	mildDelay   = 100 * time.Millisecond
-	mildPercent = 5
-	// mildJump is far below the lifetime of a certificate.
-	mildJump = time.Hour
 )
 
 // ongoing is the end of a period that has not ended.
@@ -54,8 +45,7 @@ func (h *raftHealth) add(l history.Line) {
 		h.faults = append(h.faults, period{line: l, to: ongoing, fault: f})
 	case history.Healed:
 		for i, p := range h.faults {
-			// Flipped bits stay on the disk after their fault.
-			if p.line.Key == l.Key && p.to == ongoing && p.fault.Effect != fault.Flip {
+			if p.line.Key == l.Key && p.to == ongoing && !p.fault.Has(fault.Persists) {
 				h.faults[i].to = l.Call
 			}
 		}
@@ -160,36 +150,23 @@ func effectOnNodes(p period) nodeEffect {
 	case strings.HasPrefix(p.line.Value, history.RaftOperation):
 		// Voters lines describe changes of the members, and the progress checker allows time for transfers.
 		return harmless
-	case isMild(f):
+	case f.IsMild():
 		return harmless
 	case f.Kind == fault.Link && strings.Contains(p.line.Value, ":"):
 		// The address at one end may belong to a node.
 		return disablesNodes
-	case parts&(partNodes|partClients) == 0:
+	case parts&(fault.PartNodes|fault.PartClients) == 0:
 		return harmless
-	case f.Kind == fault.Link && parts&partNodes == 0:
+	case f.Kind == fault.Link && parts&fault.PartNodes == 0:
 		// The load cannot reach these nodes.
 		return disablesNodes
-	case f.Kind == fault.Link && (f.Effect == fault.Cut || f.Effect == fault.Blackhole || f.Effect == fault.Firewall):
-		if parts&partClients != 0 {
+	case f.Has(fault.BlocksDials):
+		if parts&fault.PartClients != 0 {
 			return disablesNodes
 		}
 		return separatesNodes
-	case f.Kind == fault.Link, f.Effect == fault.Slow && f.Kind == fault.Disk:
+	case f.Has(fault.Slows):
 		return slowsNodes
 	}
 	return disablesNodes
-}
-
-func isMild(f fault.Fault) bool {
-	switch {
-	case f.Kind == fault.Clock:
-		return f.Time >= 0 && f.Time <= mildJump && f.Factor <= 2
-	case f.Effect == fault.Delay, f.Effect == fault.Slow:
-		return f.Time+f.Jitter <= mildDelay
-	case f.Effect == fault.Loss, f.Effect == fault.Reset:
-		return f.Percent <= mildPercent
-	}
-	// TCP hides these effects.
-	return f.Effect == fault.Duplicate || f.Effect == fault.Reorder
 }

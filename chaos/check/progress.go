@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/internal/fault"
 )
 
 const (
@@ -48,7 +49,7 @@ func (p *progressChecker) add(l history.Line) {
 	p.health.add(l)
 	switch l.Kind {
 	case history.Fault, history.Healed:
-		concernsNodes := func(f period) bool { return f.line.Key == l.Key && disturbedParts(f.line)&partNodes != 0 }
+		concernsNodes := func(f period) bool { return f.line.Key == l.Key && disturbedParts(f.line)&fault.PartNodes != 0 }
 		if slices.ContainsFunc(p.health.faults, concernsNodes) {
 			p.unproven = true
 			p.changedAt = l.Call

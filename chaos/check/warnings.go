@@ -59,7 +59,7 @@ func (w *warningCollector) add(l history.Line) {
 			}
 		}
 	case history.Fault:
-		if f, err := fault.Parse(l.Value); err == nil && f.Effect == fault.Flip {
+		if f, err := fault.Parse(l.Value); err == nil && f.Has(fault.Persists) {
 			w.flips = append(w.flips, l.Value)
 		}
 	case history.Unserved:

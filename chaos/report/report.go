@@ -236,13 +236,13 @@ func describeUnreachability(text string) string {
 	on, to := strings.Join(f.On, ", "), strings.Join(f.To, ", ")
 	switch {
 	case err != nil:
-	case f.Kind == fault.Process && (f.Effect == fault.Kill || f.Effect == fault.Pause):
+	case f.Has(fault.Stops):
 		return "Nobody could reach " + on + "."
-	case f.Kind == fault.Link && (f.Effect == fault.Cut || f.Effect == fault.Blackhole) && f.Both:
+	case f.Has(fault.BlocksDials) && f.Both:
 		return fmt.Sprintf("%s and %s could not reach each other.", on, to)
-	case f.Kind == fault.Link && (f.Effect == fault.Cut || f.Effect == fault.Blackhole):
+	case f.Has(fault.Severs):
 		return fmt.Sprintf("%s could not reach %s, which could still send.", on, to)
-	case f.Effect == fault.Firewall:
+	case f.Has(fault.BlocksDials):
 		return fmt.Sprintf("%s could not connect to %s.", on, to)
 	}
 	return ""

@@ -43,23 +43,9 @@ type activeFault struct {
 
 var _ runner.Cluster = (*faultInjector)(nil)
 
-// supportedFaults lists the faults that can be simulated. The remaining faults need real programs, sockets or
-// machines.
-var supportedFaults = map[fault.Kind][]fault.Effect{
-	fault.Link:      {fault.Cut, fault.Blackhole, fault.Firewall, fault.Delay, fault.Loss, fault.Corrupt, fault.Reset, fault.Rate},
-	fault.Disk:      {fault.Slow, fault.Hang, fault.Full, fault.Torn, fault.Lost},
-	fault.Process:   {fault.Kill, fault.Pause},
-	fault.Clock:     {fault.Jump, fault.Rate},
-	fault.Snapshots: {fault.Corrupt, fault.Unsigned, fault.Old, fault.Uncompilable},
-	// A certificate fault is simulated by refusing new connections between its target and the other
-	// processes of the cluster.
-	fault.Certificate: {fault.Expired, fault.WrongName},
-	fault.DNS:         {fault.Down, fault.ServFail, fault.Lag},
-}
-
 // checkFaultSupported returns an error if a fault cannot be simulated.
 func checkFaultSupported(f fault.Fault) error {
-	if slices.Contains(supportedFaults[f.Kind], f.Effect) {
+	if f.Has(fault.Simulated) {
 		return nil
 	}
 	return fmt.Errorf("the fault %q needs real processes: run the experiment without --sim", f)

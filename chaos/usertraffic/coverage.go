@@ -242,18 +242,17 @@ func isProcessFault(l history.Line) bool {
 // means all edges.
 func edgesWithUnseenFailures(l history.Line) (edges []string) {
 	switch f, _ := fault.Parse(l.Value); {
-	case isProcessFault(l):
-	case f.Kind == fault.Link && slices.Contains(l.Members, fault.Clients):
-	case f.Kind == fault.DNS && (f.Effect == fault.Down || f.Effect == fault.ServFail), f.IsOutage() && f.Kind != fault.Function:
+	case isProcessFault(l), f.IsOnClientLink():
+	case f.Has(fault.Unseen):
 		return []string{""}
 	default:
 		return nil
 	}
 	for _, member := range l.Members {
-		switch {
-		case strings.HasPrefix(member, "edge"):
+		switch fault.PartsOf(member) {
+		case fault.PartEdges:
 			edges = append(edges, member)
-		case strings.HasPrefix(member, "dns"):
+		case fault.PartDNS:
 			edges = append(edges, "")
 		}
 	}

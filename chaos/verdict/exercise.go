@@ -7,7 +7,6 @@ import (
 
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/runner"
-	"github.com/posternhq/postern/internal/fault"
 )
 
 // Brief is the minimum time for which a fault must last so that the cluster is certain to notice it.
@@ -35,60 +34,16 @@ func (d disruption) whyIneffective(j *runner.Journal) string {
 	p := d.PosternProvider()
 	switch {
 	case d.Impact.Duration() >= Brief, d.KilledProcess(), p.EndsWithStep():
-	case actsOnRequests(p.Fault) && d.Hits > 0 && slices.ContainsFunc(userCheckRuns(j), d.observedBy):
+	case p.Fault.ActsOnRequests() && d.Hits > 0 && slices.ContainsFunc(userCheckRuns(j), d.observedBy):
 	case p.For > 0 && p.For < Brief:
 		return fmt.Sprintf("it asks for only %v, but %s", p.For, advice)
 	default:
 		return fmt.Sprintf("it lasted %.1f s, but %s; add pauses: {after: 5}", d.Impact.Duration().Seconds(), advice)
 	}
 	if d.Hits == 0 && (d.Injection == nil || !d.Injection.JudgedByRecovery) {
-		return fmt.Sprintf("the fault %q hit nothing: %s", p.Fault, whyFaultHadNoHits(p.Fault))
+		return fmt.Sprintf("the fault %q hit nothing: %s", p.Fault, p.Fault.WhyNoHits())
 	}
 	return ""
-}
-
-// actsOnRequests reports whether a fault has its full effect on the first request that meets it. All other
-// faults need time, because the cluster must notice them and react.
-func actsOnRequests(f fault.Fault) bool {
-	toClients := f.Kind == fault.Link && slices.Contains(slices.Concat(f.On, f.To), fault.Clients)
-	return toClients || f.Kind == fault.Backend || f.Recorded()
-}
-
-// whyFaultHadNoHits explains what a fault without hits would have needed.
-func whyFaultHadNoHits(f fault.Fault) string {
-	switch {
-	case f.Kind == fault.Link && (f.Effect == fault.Duplicate || f.Effect == fault.Reorder):
-		return "it affected no UDP packet, and TCP hides this effect"
-	case f.Effect == fault.Reset:
-		return "it reset no TCP connection; raise the percentage, and check that the two ends talk to each other while it lasts"
-	case f.Kind == fault.Link:
-		return "it affected no traffic; check that the two ends talk to each other while it lasts"
-	case f.Kind == fault.Backend && f.Effect == fault.Cut:
-		return "no edge received a longer response from this address; check the size, and the address in the API's integration"
-	case f.Kind == fault.Backend:
-		return "no edge called this address; check the address in the API's integration, and call the API while the fault lasts"
-	case f.IsTotalOutage():
-		return "no request or connection of the experiment depended on it; postern vpc why shows the resources on a request's path"
-	case f.IsOutage():
-		return "no request went through it; check that your client uses it while the fault lasts"
-	case f.Kind == fault.Disk:
-		return "it affected no file operation; processes write when the configuration changes, and read mostly when they start"
-	case f.Kind == fault.Snapshots:
-		return "its target received no snapshot; only edges and DNS servers do, when the configuration changes"
-	case f.Kind == fault.Certificate:
-		return "only new connections between processes use the certificate; restart the process while the fault lasts"
-	case f.Kind == fault.DNS && (f.Effect == fault.Down || f.Effect == fault.ServFail):
-		return "no query for such a name reached the name servers; check the spelling, and whether a cache answered instead"
-	case f.Kind == fault.DNS:
-		return "no change of such a name was committed while it lasted; check the spelling, and make the change after this step"
-	case f.Kind == fault.Endpoints:
-		return "no endpoint got a network interface there while it lasted; check the region or zone, and create the endpoint after this step"
-	case f.Effect == fault.Memory:
-		return "the process stayed below the limit"
-	case f.Effect == fault.Loop:
-		return "it was cleared before its first interval had passed"
-	}
-	return "the clock kept its normal speed"
 }
 
 // observedBy reports whether a probe or a step ran during the disruption. A probe that began earlier counts

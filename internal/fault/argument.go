@@ -25,43 +25,6 @@ type argument struct {
 	write func(f Fault) string
 }
 
-// forms lists the effects of each kind with their arguments.
-var forms = map[Kind]map[Effect][]argument{
-	Link: {
-		Cut:       nil,
-		Blackhole: nil,
-		Firewall:  nil,
-		Delay:     {howLong, jitter},
-		Loss:      {share},
-		Duplicate: {share},
-		Reorder:   {share},
-		Corrupt:   {share},
-		Reset:     {perhaps},
-		Rate:      {size},
-	},
-	Disk:        {Slow: {howLong}, Hang: nil, Full: nil, ReadError: {perhaps}, Torn: {perhaps}, Lost: {perhaps}, Flip: {perhaps}},
-	Process:     {Kill: nil, Pause: nil, Loop: {howLong}, Memory: {size}},
-	Clock:       {Jump: {howFar}, Rate: {factor}},
-	Snapshots:   {Corrupt: nil, Unsigned: nil, Uncompilable: nil, Old: nil},
-	Certificate: {Expired: nil, WrongName: nil},
-	Backend:     {Slow: {howLong, first}, Refuse: {first}, Cut: {size, first}},
-	DNS:         {Down: nil, ServFail: nil, Lag: {howLong}, Lost: nil, Reorder: nil},
-	Endpoints:   {Late: {howLong}},
-	Zone:        {Down: nil},
-	Region:      {Down: nil},
-	Endpoint:    serverEffects,
-	Target:      serverEffects,
-	Function:    serverEffects,
-	Peering:     linkEffects,
-	Attachment:  linkEffects,
-}
-
-var (
-	serverEffects = map[Effect][]argument{Down: {perhaps}, Slow: {howLong, jitterBeforeShare, perhaps}, Respond: {statusCode, perhaps}}
-	// A link does not speak HTTP, so it has no status.
-	linkEffects = map[Effect][]argument{Down: {perhaps}, Slow: {howLong, jitterBeforeShare, perhaps}}
-)
-
 var (
 	howLong = argument{name: "TIME", read: func(f *Fault, word string) (err error) { f.Time, err = readTime(word); return err },
 		write: func(f Fault) string { return writeTime(f.Time) }}

@@ -150,7 +150,7 @@ func (f Fault) String() string {
 		words = append(words, f.On.String())
 	}
 	words = append(words, string(f.Effect))
-	for _, a := range forms[f.Kind][f.Effect] {
+	for _, a := range f.form().arguments {
 		if word := a.write(f); word != "" {
 			words = append(words, word)
 		}

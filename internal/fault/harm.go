@@ -14,32 +14,15 @@ const (
 	FailsAll
 )
 
-// harms holds the harm of each fault that an explanation of a request shows as a hop of its own, if the fault applies to
-// all traffic. TestEveryFaultIsAccountedFor lists how explanations learn of the other faults.
-var harms = map[Kind]map[Effect]Harm{
-	Link: {
-		Cut:       FailsAll,
-		Blackhole: FailsAll,
-		Firewall:  FailsAll,
-		Reset:     FailsAll,
-		Corrupt:   FailsAll,
-		Loss:      FailsAll,
-		Delay:     MayFail,
-		Rate:      MayFail,
-		Duplicate: Harmless,
-		Reorder:   Harmless,
-	},
-	Backend: {Refuse: FailsAll, Slow: MayFail, Cut: MayFail},
-	// Signatures, tokens and cached responses expire by the clock of the edge.
-	Clock: {Jump: MayFail, Rate: MayFail},
-}
+// noHop is the harm of a fault that explanations learn of in another way, which TestEveryFaultIsAccountedFor lists.
+const noHop Harm = -1
 
 // Harm returns what the fault does to the requests that meet it.
 func (f Fault) Harm() Harm {
-	harm := harms[f.Kind][f.Effect]
+	harm := f.form().harm
 	isShare := f.Percent > 0 && f.Percent < 100
 	switch {
-	case f.Kind == Clock && !f.SkewsClock():
+	case harm == noHop, f.Kind == Clock && !f.SkewsClock():
 		return Harmless
 	case harm != FailsAll:
 		return harm

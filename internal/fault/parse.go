@@ -113,11 +113,11 @@ func (p *parser) fault() (f Fault, err error) {
 	}
 	word = p.next()
 	f.Effect = Effect(word)
-	arguments, ok := effects[f.Effect]
+	row, ok := effects[f.Effect]
 	if !ok {
 		return f, oneOf("the effect", word, slices.Sorted(maps.Keys(effects)))
 	}
-	for _, a := range arguments {
+	for _, a := range row.arguments {
 		if a.after != "" && p.peek() != a.after || a.isNext != nil && a.isNext(p.peek()) {
 			continue
 		} else if a.after != "" {

@@ -122,7 +122,7 @@ func anyFault(t *rapid.T) Fault {
 		f.On = targets("on", false)
 	}
 	f.Effect = rapid.SampledFrom(slices.Sorted(maps.Keys(forms[f.Kind]))).Draw(t, "effect")
-	for _, a := range forms[f.Kind][f.Effect] {
+	for _, a := range f.form().arguments {
 		switch a.name {
 		case howLong.name:
 			f.Time = time.Duration(rapid.Int64Min(1).Draw(t, "time"))

@@ -102,7 +102,7 @@ func LinkBetween(a, b string, faults []fault.Fault) (link Link) {
 		leads := func(from, to string) bool { return slices.Contains(f.On, from) && slices.Contains(f.To, to) }
 		if f.Kind == fault.Link && (leads(a, b) || leads(b, a)) {
 			link.Faults = append(link.Faults, f)
-			link.IsCut = link.IsCut || f.Effect == fault.Cut || f.Effect == fault.Blackhole
+			link.IsCut = link.IsCut || f.Has(fault.Severs) || f.Both && f.Has(fault.BlocksDials)
 		}
 	}
 	return link

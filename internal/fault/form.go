@@ -1,0 +1,166 @@
+package fault
+
+import (
+	"slices"
+	"time"
+)
+
+// form holds the syntax and the meaning of one effect of one kind.
+type form struct {
+	arguments []argument
+	// harm applies if the fault affects all traffic. It is noHop unless the explanation of a request shows the fault as a hop.
+	harm     Harm
+	disturbs func(Fault) Parts
+	isMild   func(Fault) bool
+	traits   Trait
+	// noHits explains why the fault may have hit nothing.
+	noHits string
+}
+
+// Trait is a property of an effect, whatever its targets and arguments are.
+type Trait uint16
+
+const (
+	// Simulated faults can run in package chaos/sim.
+	Simulated Trait = 1 << iota
+	// Severs means that no data passes from the link's first end to its second end.
+	Severs
+	// BlocksDials means that the link's first end cannot use the connections that it opens to the second end.
+	BlocksDials
+	// Stops means that the process does nothing while the fault lasts.
+	Stops
+	// Slows means that the target keeps working, but may take arbitrarily long.
+	Slows
+	// Persists means that the damage remains after the fault.
+	Persists
+	// Unseen faults can fail a request before it reaches any edge.
+	Unseen
+)
+
+// forms is the table of all faults.
+var forms = map[Kind]map[Effect]form{
+	Link: {
+		Cut:       {nil, FailsAll, linkEnds, never, Simulated | Severs | BlocksDials, noTraffic},
+		Blackhole: {nil, FailsAll, linkEnds, never, Simulated | Severs | BlocksDials, noTraffic},
+		Firewall:  {nil, FailsAll, linkEnds, never, Simulated | BlocksDials, noTraffic},
+		Delay:     {[]argument{howLong, jitter}, MayFail, linkEnds, ifShort, Simulated | Slows, noTraffic},
+		Loss:      {[]argument{share}, FailsAll, linkEnds, ifRare, Simulated | Slows, noTraffic},
+		Duplicate: {[]argument{share}, Harmless, linkEnds, always, 0, noPacket},
+		Reorder:   {[]argument{share}, Harmless, linkEnds, always, 0, noPacket},
+		Corrupt:   {[]argument{share}, FailsAll, linkEnds, never, Simulated | Slows, noTraffic},
+		Reset:     {[]argument{perhaps}, FailsAll, linkEnds, ifRare, Simulated | Slows, noReset},
+		Rate:      {[]argument{size}, MayFail, linkEnds, never, Simulated | Slows, noTraffic},
+	},
+	Disk: {
+		Slow:      {[]argument{howLong}, noHop, itsTargets, ifShort, Simulated | Slows, noFile},
+		Hang:      {nil, noHop, itsTargets, never, Simulated, noFile},
+		Full:      {nil, noHop, itsTargets, never, Simulated, noFile},
+		ReadError: {[]argument{perhaps}, noHop, itsTargets, never, 0, noFile},
+		Torn:      {[]argument{perhaps}, noHop, itsTargets, never, Simulated, noFile},
+		Lost:      {[]argument{perhaps}, noHop, itsTargets, never, Simulated, noFile},
+		Flip:      {[]argument{perhaps}, noHop, itsTargets, never, Persists, noFile},
+	},
+	Process: {
+		Kill:   {nil, noHop, itsTargets, never, Simulated | Stops, "the process was not running"},
+		Pause:  {nil, noHop, itsTargets, never, Simulated | Stops, "the process was not running"},
+		Loop:   {[]argument{howLong}, noHop, itsTargets, never, 0, "it was cleared before its first interval had passed"},
+		Memory: {[]argument{size}, noHop, itsTargets, never, 0, "the process stayed below the limit"},
+	},
+	// Signatures, tokens and cached responses expire by the clock of the edge.
+	Clock: {
+		Jump: {[]argument{howFar}, MayFail, itsTargets, ifSmallSkew, Simulated, "the process was not running"},
+		Rate: {[]argument{factor}, MayFail, itsTargets, ifSmallSkew, Simulated, "the clock kept its normal speed"},
+	},
+	Snapshots:   {Corrupt: badSnapshots, Unsigned: badSnapshots, Uncompilable: badSnapshots, Old: badSnapshots},
+	Certificate: {Expired: badCertificate, WrongName: badCertificate},
+	Backend: {
+		Slow:   {[]argument{howLong, first}, MayFail, noPart, ifShort, Slows, noCall},
+		Refuse: {[]argument{first}, FailsAll, noPart, never, 0, noCall},
+		Cut:    {[]argument{size, first}, MayFail, noPart, never, 0, noLongResponse},
+	},
+	DNS: {
+		Down:     {nil, noHop, nameServers, never, Simulated | Unseen, noQuery},
+		ServFail: {nil, noHop, nameServers, never, Simulated | Unseen, noQuery},
+		Lag:      {[]argument{howLong}, noHop, nameServers, never, Simulated, noChange},
+		Lost:     {nil, noHop, nameServers, never, 0, noChange},
+		Reorder:  {nil, noHop, nameServers, never, 0, noChange},
+	},
+	Endpoints: {Late: {[]argument{howLong}, noHop, noPart, never, 0, noInterface}},
+	Zone:      {Down: outageForm(Unseen)},
+	Region:    {Down: outageForm(Unseen)},
+	Endpoint:  serverOutages(Unseen),
+	Target:    serverOutages(Unseen),
+	Function:  serverOutages(0),
+	// A link does not speak HTTP, so it has no status.
+	Peering:    linkOutages(Unseen),
+	Attachment: linkOutages(Unseen),
+}
+
+var (
+	badSnapshots   = form{nil, noHop, itsReceivers, never, Simulated, noSnapshot}
+	badCertificate = form{nil, noHop, itsTargets, never, Simulated, noHandshake}
+)
+
+// outageForm returns the form of an outage, which disturbs neither the cluster's processes nor the load's calls to nodes.
+func outageForm(traits Trait, arguments ...argument) form {
+	return form{arguments, noHop, noPart, never, traits, noRequest}
+}
+
+func linkOutages(traits Trait) map[Effect]form {
+	return map[Effect]form{Down: outageForm(traits, perhaps), Slow: outageForm(traits|Slows, howLong, jitterBeforeShare, perhaps)}
+}
+
+func serverOutages(traits Trait) map[Effect]form {
+	effects := linkOutages(traits)
+	effects[Respond] = outageForm(traits, statusCode, perhaps)
+	return effects
+}
+
+const (
+	noTraffic      = "it affected no traffic; check that the two ends talk to each other while it lasts"
+	noPacket       = "it affected no UDP packet, and TCP hides this effect"
+	noReset        = "it reset no TCP connection; raise the percentage, and check that the two ends talk to each other while it lasts"
+	noFile         = "it affected no file operation; processes write when the configuration changes, and read mostly when they start"
+	noSnapshot     = "its target received no snapshot; only edges and DNS servers do, when the configuration changes"
+	noHandshake    = "only new connections between processes use the certificate; restart the process while the fault lasts"
+	noCall         = "no edge called this address; check the address in the API's integration, and call the API while the fault lasts"
+	noLongResponse = "no edge received a longer response from this address; check the size, and the address in the API's integration"
+	noQuery        = "no query for such a name reached the name servers; check the spelling, and whether a cache answered instead"
+	noChange       = "no change of such a name was committed while it lasted; check the spelling, and make the change after this step"
+	noRequest      = "no request went through it; check that your client uses it while the fault lasts"
+	noInterface    = "no endpoint got a network interface there while it lasted; " +
+		"check the region or zone, and create the endpoint after this step"
+)
+
+func never(Fault) bool     { return false }
+func always(Fault) bool    { return true }
+func ifShort(f Fault) bool { return f.Time+f.Jitter <= 100*time.Millisecond }
+func ifRare(f Fault) bool  { return f.Percent <= 5 }
+
+// ifSmallSkew allows a jump that is far below the lifetime of a certificate.
+func ifSmallSkew(f Fault) bool { return f.Time >= 0 && f.Time <= time.Hour && f.Factor <= 2 }
+
+func (f Fault) form() form { return forms[f.Kind][f.Effect] }
+
+// Has reports whether the fault has a trait. The zero Fault has no traits.
+func (f Fault) Has(t Trait) bool { return f.form().traits&t != 0 }
+
+// IsMild reports whether a cluster must tolerate the fault everywhere at once.
+func (f Fault) IsMild() bool { return f.form().isMild != nil && f.form().isMild(f) }
+
+// IsOnClientLink reports whether the fault affects a link between the cluster and its clients.
+func (f Fault) IsOnClientLink() bool {
+	return f.Kind == Link && slices.Contains(slices.Concat(f.On, f.To), Clients)
+}
+
+// ActsOnRequests reports whether the fault has its full effect on the first request that meets it. All other
+// faults need time, because the cluster must notice them and react.
+func (f Fault) ActsOnRequests() bool { return f.IsOnClientLink() || f.Kind == Backend || f.Recorded() }
+
+// WhyNoHits explains what the fault would have needed in order to hit something.
+func (f Fault) WhyNoHits() string {
+	if f.IsTotalOutage() {
+		return "no request or connection of the experiment depended on it; postern vpc why shows the resources on a request's path"
+	}
+	return f.form().noHits
+}
