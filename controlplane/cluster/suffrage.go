@@ -177,7 +177,10 @@ func (n *Node) holdBackDemotion(id raft.ServerID, at raft.ServerAddress, req *ra
 			if !n.isReplicatingTo(req.Term, id, at) {
 				return errNotReplicating
 			}
-			if n.raft.Load().CommitIndex() >= entry.Index {
+			// A later promotion proves that the entry is committed. A new leader could not learn that from its commit index,
+			// which may not advance without the receiver.
+			isPromoted := entry.Index < n.lastIndex() && n.members().isVoter(string(id))
+			if isPromoted || n.raft.Load().CommitIndex() >= entry.Index {
 				break
 			}
 			time.Sleep(n.joinPollInterval())

@@ -23,6 +23,8 @@ var failedSeeds = []struct {
 	{50988392, 0x41b2cf7f, 10},
 	// The search raised a false alarm, because an empty machine of the old cluster led the restored one.
 	{241640248, 0x71299fe6, 2},
+	// A new leader withheld an old membership from the voter that it needed for its first commit.
+	{607103658, 0x37d4e7a7, 10},
 }
 
 // TestFailedSeeds replays the schedules that once failed. With -short it replays each once.
