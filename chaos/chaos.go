@@ -36,7 +36,6 @@ import (
 	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/internal/channel"
 	"github.com/posternhq/postern/internal/evidence"
-	"github.com/posternhq/postern/internal/sched"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -100,30 +99,6 @@ const (
 // Bounds are the time limits that the checkers apply (docs/reference/chaos.md).
 var Bounds = check.Config{Converges: 30 * time.Second, Brief: verdict.Brief, Progress: 20 * time.Second}
 
-// AwaitProgress waits until the load's writes have decided guarantee 16. A run calls it after the last fault, because a
-// load that stopped at once could not tell a cluster that is electing a leader from one that is stuck.
-func AwaitProgress(ctx context.Context, clock sched.Scheduler, checkers *check.Checkers) {
-	began := clock.Now()
-	for ctx.Err() == nil && checkers.AwaitsWrite() && clock.Now().Sub(began) < 2*Bounds.Progress {
-		sched.Pause(ctx, clock, 20*time.Millisecond)
-	}
-}
-
-// AwaitPeriodAfter lets the load run until the period after each fault is long enough to be measured.
-func AwaitPeriodAfter(ctx context.Context, clock sched.Scheduler, measures *measure.Set, journal *runner.Journal) {
-	for _, f := range measures.Faults(journal.FaultSteps()) {
-		if after, found := f.Periods[experiment.PeriodAfter]; found {
-			elapsed := time.Duration(measures.Offset(clock.Now())-after.From) * time.Microsecond
-			if elapsed < runner.MinTimeAfter {
-				sched.Pause(ctx, clock, runner.MinTimeAfter-elapsed)
-			}
-		}
-	}
-}
-
-// warmUp is how long the client traffic runs before the experiment's first activity.
-const warmUp = time.Second
-
 // Result is the result of a run. Outcome is derived from the other fields, and all output for people and
 // programs is derived from Outcome.
 type Result struct {
@@ -162,20 +137,18 @@ func (r *Result) Failed() bool { return r.Outcome.Evidence.Status() == evidence.
 // use it.
 type clusterUnderTest struct {
 	*lab.Lab
-	checkers *check.Checkers
-	calls    *calls.Tally
-	recorder *history.Recorder
-	users    *usertraffic.Watcher
-	network  *networkWatch
+	*Observer
+	users   *usertraffic.Watcher
+	network *networkWatch
 }
 
 // CallStats implements runner.Observer.
 func (s clusterUnderTest) CallStats(of string, in calls.Window) calls.Stats {
 	if !calls.IsUserGroup(of) {
-		return s.calls.StatsIn(of, in, s.recorder.InFlight()...)
+		return s.Observer.CallStats(of, in)
 	}
 	s.users.RecordFinishedRequests(context.Background())
-	return s.calls.StatsIn(of, in, s.users.InFlight()...)
+	return s.Measures.Calls.StatsIn(of, in, s.users.InFlight()...)
 }
 
 // startRecordingUserTraffic starts to record the user's requests. If a probe measures them,
@@ -203,12 +176,6 @@ func (s clusterUnderTest) startRecordingUserTraffic(ctx context.Context, e *expe
 	}
 }
 
-// GuaranteeHolds implements runner.Observer.
-func (s clusterUnderTest) GuaranteeHolds(_ context.Context, guarantee int) (bool, any, error) {
-	v := s.checkers.Verdict(guarantee)
-	return v.Result != check.Violated, v, nil
-}
-
 // Run runs an experiment. An error means that the experiment could not run, or that its results could not
 // be written. Failures of the system are reported in the Result.
 func Run(ctx context.Context, cfg Config) (*Result, error) {
@@ -222,21 +189,18 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	if err := cfg.createResultsDirectory(); err != nil {
 		return nil, err
 	}
-	judges := check.New(Bounds)
-	shown := &progressReporter{cfg: cfg}
+	observer := NewObserver()
+	shown := &progressReporter{cfg: cfg, measures: observer.Measures}
 	var traffic usertraffic.Collector
 	record, err := history.Create(filepath.Join(cfg.Out, historyFile), func(l history.Line) {
-		// The guarantees concern only the built-in load, whose correct responses are known.
-		if l.Kind != history.UserRequest && l.Kind != history.Unseen && l.Kind != history.PathChange {
-			judges.Add(l)
-		}
+		observer.Add(l)
 		traffic.Add(l)
 		shown.addLine(l)
 	})
 	if err != nil {
 		return nil, err
 	}
-	shown.measures.Epoch = record.Epoch()
+	observer.Attach(record)
 	cluster, err := lab.Open(cfg.Cluster, record)
 	if err == nil {
 		shown.recorder = record
@@ -256,7 +220,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	stop := shown.start(ctx, ask)
 	defer stop()
 	users := usertraffic.NewWatcher(record, cluster.EdgeAdminAddresses)
-	journal, err := runWithLoad(ctx, asked, cfg, clusterUnderTest{cluster, judges, &shown.measures.Calls, record, users, network}, shown)
+	journal, err := runOnProcesses(ctx, asked, cfg, clusterUnderTest{cluster, observer, users, network}, shown)
 	if err := errors.Join(err, record.Close()); err != nil {
 		return nil, err
 	}
@@ -268,7 +232,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	traffic.ForgetFailures(shown.measures.Calls.BackendFailures())
 	cfg.Judged.Traffic = traffic.Coverage(record.Epoch())
 	cfg.Judged.Traffic.Stalls = network.stalls
-	result := JudgeRun(cfg.Experiment, journal, judges, cfg.Judged)
+	result := JudgeRun(cfg.Experiment, journal, observer.Checkers, cfg.Judged)
 	result.Summary = shown.measures.Summary(journal.FaultSteps())
 	stop()
 	shown.sendFinalReport(ctx, result)
@@ -277,83 +241,63 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	return result, result.Write(cfg.Out, page)
 }
 
-// runWithLoad executes the experiment's steps and the final checks. It takes two contexts: ctx ends on an
+// runOnProcesses runs a Session, and watches the processes meanwhile. It takes two contexts: ctx ends on an
 // interrupt, and asked also ends when a user asks the experiment to stop.
-func runWithLoad(ctx, asked context.Context, cfg Config, s clusterUnderTest, shown *progressReporter) (*runner.Journal, error) {
+func runOnProcesses(ctx, asked context.Context, cfg Config, s clusterUnderTest, shown *progressReporter) (*runner.Journal, error) {
 	began := time.Now()
 	following, stop := context.WithCancel(asked)
 	defer stop()
 	go s.RefreshMembersLoop(following)
-	var clients *load.Load
-	loaded := make(chan error, 1)
+	var startOutageWatch func(context.Context)
+	stopOutageWatch := func() {}
+	defer func() { stopOutageWatch() }()
+	session := Session{
+		Observer: s.Observer,
+		Steps: runner.Config{
+			Experiment:  cfg.Experiment,
+			Variables:   cfg.Variables,
+			Cluster:     s,
+			Observer:    s,
+			Watch:       cfg.Watch,
+			Changed:     shown.setJournal,
+			Inside:      s.VPCAccess(cfg.Binary),
+			Environment: s.Environment(cfg.Binary),
+			WatchTraffic: func(ctx context.Context) func() {
+				startOutageWatch(ctx)
+				return s.startRecordingUserTraffic(ctx, cfg.Experiment)
+			},
+			AwaitRecovery: s.AwaitRecovery,
+		},
+		BeforeSteps: func(clients *load.Load) {
+			startOutageWatch, stopOutageWatch = watchOutages(cfg.Experiment, s.Lab, s.network.admin, clients)
+		},
+	}
+	if cfg.Replay {
+		session.RestartFollower = func(ctx context.Context) error {
+			// The watchers must not take the restart for a crash.
+			stop()
+			return s.RestartFollower(ctx)
+		}
+	}
 	if cfg.Rate > 0 {
 		go s.WatchCrashedNodes(following)
 		roots, err := s.RootCAs()
 		if err != nil {
 			return nil, err
 		}
-		loadConfig := load.Config{
-			Record:   shown.recorder,
-			Members:  s.Members,
-			Roots:    roots,
-			EdgePort: s.EdgePort(),
-			Rate:     cfg.Rate,
-			Seed:     cfg.Seed,
-			Shared:   !cfg.Replay,
-		}
-		if clients, err = load.New(ctx, loadConfig); err != nil {
-			return nil, err
-		}
-		go func() {
-			err := clients.Run(following)
-			if err != nil {
-				// Stop the run, because the guarantees cannot be checked without the recorded history of
-				// requests.
-				stop()
-			}
-			loaded <- err
-		}()
-		select {
-		case <-ctx.Done():
-		case <-time.After(warmUp):
+		sockets := &load.Sockets{Record: s.recorder, Members: s.Members, Roots: roots, EdgePort: s.EdgePort(), Shared: !cfg.Replay}
+		defer sockets.Close()
+		session.Load = load.Config{
+			Members:   s.Members,
+			Transport: sockets,
+			Mix:       load.DefaultMix,
+			Rate:      cfg.Rate,
+			Seed:      cfg.Seed,
+			Shared:    sockets.Shared,
 		}
 	}
-	startOutageWatch, stopOutageWatch := watchOutages(cfg.Experiment, s.Lab, s.network.admin, clients)
-	defer stopOutageWatch()
-	journal, err := runner.Execute(following, runner.Config{
-		Experiment:  cfg.Experiment,
-		Variables:   cfg.Variables,
-		Cluster:     s,
-		Observer:    s,
-		Measures:    &shown.measures,
-		HasLoad:     clients != nil,
-		Watch:       cfg.Watch,
-		Changed:     shown.setJournal,
-		Inside:      s.VPCAccess(cfg.Binary),
-		Environment: s.Environment(cfg.Binary),
-
-		WatchTraffic: func(ctx context.Context) func() {
-			startOutageWatch(ctx)
-			return s.startRecordingUserTraffic(ctx, cfg.Experiment)
-		},
-		AwaitRecovery: s.AwaitRecovery,
-	})
-	// Skip the final checks of the cluster if the run was stopped early: by a user, by a safeguard, or at the first
-	// deviation.
-	complete := err == nil && journal.Stopped == nil && !(journal.Deviated && cfg.Experiment.Runtime.FailFast)
-	if clients != nil && complete {
-		AwaitProgress(following, sched.Goroutines{}, s.checkers)
-		AwaitPeriodAfter(following, sched.Goroutines{}, &shown.measures, journal)
-	}
+	journal, err := session.Run(ctx, asked)
 	stop()
-	if clients != nil {
-		if failed := <-loaded; failed != nil || err != nil {
-			return nil, errors.Join(err, failed)
-		}
-		if complete && asked.Err() == nil {
-			recordFinalState(asked, cfg, s, clients, journal)
-		}
-	}
 	// Record the cluster's processes that crashed during the run. Skip this after an interrupt, because
 	// Ctrl-C in the terminal also stops those processes.
 	if journal != nil && ctx.Err() == nil {
@@ -367,33 +311,6 @@ func runWithLoad(ctx, asked context.Context, cfg Config, s clusterUnderTest, sho
 		errors.As(context.Cause(asked), &journal.StoppedBy)
 	}
 	return journal, err
-}
-
-// finalChecker makes the final queries of a run, such as reading back what was written, after the test clients
-// have stopped.
-type finalChecker interface {
-	AwaitConvergence(ctx context.Context, atMost time.Duration, edgesOnly bool)
-	RecordStateHashes(ctx context.Context)
-	RecordFinalState(ctx context.Context) error
-}
-
-// recordFinalState records the final state of the cluster for the checkers, after the client traffic has
-// stopped. It waits for changes to propagate, optionally restarts a node and compares the nodes' states,
-// and reads back what the clients wrote. If no node responds, it adds that to the journal as a failure.
-func recordFinalState(
-	ctx context.Context, cfg Config, s interface{ RestartFollower(context.Context) error }, clients finalChecker, journal *runner.Journal,
-) {
-	clients.AwaitConvergence(ctx, 2*Bounds.Converges, DelaysDNSChanges(cfg.Experiment))
-	if cfg.Replay {
-		// If the node does not restart in time, the other results of the run remain valid.
-		if s.RestartFollower(ctx) == nil {
-			clients.RecordStateHashes(ctx)
-		}
-	}
-	if err := clients.RecordFinalState(ctx); err != nil && ctx.Err() == nil {
-		why := "no node answered at the end: " + err.Error()
-		journal.Programs = append(journal.Programs, runner.NewCrashEntry("the control plane", time.Now(), why))
-	}
 }
 
 // HistoryIn returns a function that reads the history in a run's results directory.

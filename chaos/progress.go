@@ -32,7 +32,7 @@ type progressReporter struct {
 	cfg      Config
 	recorder *history.Recorder
 	cluster  *processes.Client
-	measures measure.Set
+	measures *measure.Set
 
 	mu      sync.Mutex
 	journal runner.Journal
@@ -51,9 +51,8 @@ const (
 	renderPauseFactor = 10
 )
 
-// addLine is called with each new line of the history.
+// addLine is called with each new line of the history, after the measures have received it.
 func (l *progressReporter) addLine(line history.Line) {
-	l.measures.Add(line)
 	if line.Kind == history.Leader {
 		// The tracker decides whether a failed sample means that there is no leader.
 		leader := l.measures.Leadership.Leader()

@@ -12,12 +12,12 @@ import (
 // recordForeignWrites reads the audit log and records the writes that other users of the cluster have made since the
 // previous call. The first call only finds the starting point in the log.
 func (o *observer) recordForeignWrites(ctx context.Context) {
-	if !o.load.cfg.Shared {
+	if !o.Shared {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	for _, m := range o.load.nodes() {
+	for _, m := range nodesOf(o.Members()) {
 		for {
 			first := o.lastAuditID == ""
 			req := &adminv1.ListAuditEventsRequest{After: o.lastAuditID}
@@ -35,9 +35,9 @@ func (o *observer) recordForeignWrites(ctx context.Context) {
 				// events without an operation, which come from the nodes themselves.
 				// gRPC appends its own name to the user agent.
 				agent, _, _ := strings.Cut(e.GetUserAgent(), " ")
-				own := agent == o.load.userAgent || e.GetOperation() == "" || strings.HasPrefix(e.GetOperation(), "postern:")
+				own := agent == UserAgent(o.Record) || e.GetOperation() == "" || strings.HasPrefix(e.GetOperation(), "postern:")
 				if !first && !own {
-					o.load.cfg.Record.AddEvent(history.Line{
+					o.Record.AddEvent(history.Line{
 						Kind:    history.Others,
 						Client:  e.GetPrincipal(),
 						Key:     e.GetOperation(),

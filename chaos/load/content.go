@@ -16,10 +16,6 @@ import (
 	"github.com/posternhq/postern/controlplane/apierr"
 )
 
-// contentEvery makes a client upload or download an S3 object only at every tenth tick of its request rate.
-// This limits the amount of data, because objects are never deleted.
-const contentEvery = 10
-
 // callS3 sends a request for an object in the load's bucket, or for the bucket if the key is empty.
 func (l *Load) callS3(ctx context.Context, node Member, method, key string, content []byte) (body []byte, version uint64, err error) {
 	url := fmt.Sprintf("http://%s/chaos-%d/%s", node.API, l.cfg.Record.Epoch().UnixNano(), key)
@@ -31,7 +27,7 @@ func (l *Load) callS3(ctx context.Context, node Member, method, key string, cont
 		"AWS4-HMAC-SHA256 Credential=chaos/20261122/"+region+"/s3/aws4_request, SignedHeaders=host, Signature=0")
 	req.Header.Set("User-Agent", l.userAgent)
 	req.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD")
-	resp, err := l.http.Do(req)
+	resp, err := l.cfg.Transport.RoundTrip(req)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -49,11 +45,8 @@ func (l *Load) callS3(ctx context.Context, node Member, method, key string, cont
 func hashOf(content []byte) string { return fmt.Sprintf("%.8x", sha256.Sum256(content)) }
 
 // uploadObject creates an object with content that no other object has.
-func (l *Load) uploadObject(ctx context.Context, c *client, n int) {
-	if n%contentEvery != 0 {
-		return
-	}
-	// Build the key from the time rather than from n. If a node is removed and added again, its new clients
+func (l *Load) uploadObject(ctx context.Context, c *client, _ int) {
+	// Build the key from the time rather than from a counter. If a node is removed and added again, its new clients
 	// count from 0 and would reuse keys.
 	key := fmt.Sprintf("%s-%d", c.target.Name, l.cfg.Record.Now())
 	content := bytes.Repeat([]byte(key), 100)
@@ -77,8 +70,8 @@ func (l *Load) uploadedKeys() []string {
 
 // downloadLatestObject reads the most recently uploaded S3 object. That object is the best test, because it may not
 // have been replicated yet.
-func (l *Load) downloadLatestObject(ctx context.Context, c *client, n int) {
-	if keys := l.uploadedKeys(); n%contentEvery == contentEvery/2 && len(keys) > 0 {
+func (l *Load) downloadLatestObject(ctx context.Context, c *client, _ int) {
+	if keys := l.uploadedKeys(); len(keys) > 0 {
 		// Ignore the error, because readObject has recorded it in the history.
 		_ = l.readObject(ctx, c, keys[len(keys)-1])
 	}

@@ -14,7 +14,6 @@ import (
 
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/controlplane/apierr"
-	"github.com/posternhq/postern/internal/watchdog"
 )
 
 // statusError is the error for an HTTP response with a status of 400 or above.
@@ -50,7 +49,7 @@ func (l *Load) callAPIGateway(ctx context.Context, node Member, method, path, in
 	if invocation != "" {
 		req.Header.Set("amz-sdk-invocation-id", invocation)
 	}
-	resp, err := l.http.Do(req)
+	resp, err := l.cfg.Transport.RoundTrip(req)
 	if err != nil {
 		return 0, err
 	}
@@ -90,16 +89,12 @@ func setOutcome(line *history.Line, version uint64, err error) {
 	}
 }
 
-// registerCount is the number of APIs whose description field the clients write and read, as registers for the
-// linearizability check. Fewer registers cause more contention between clients.
-const registerCount = 16
-
 func descriptionPatch(value string) map[string]any {
 	return map[string]any{"patchOperations": []any{map[string]string{"op": "replace", "path": "/description", "value": value}}}
 }
 
 func (l *Load) writeRandomRegister(ctx context.Context, c *client, n int) {
-	key := l.registers[c.random.IntN(registerCount)]
+	key := l.registers[c.random.IntN(len(l.registers))]
 	line := history.Line{Kind: history.Write, Client: c.name, Target: c.target.Name, Key: key, Value: fmt.Sprintf("%s-%d", c.name, n)}
 	answered := l.cfg.Record.BeginCall(line)
 	version, err := l.callAPIGateway(ctx, c.target, "PATCH", "/restapis/"+key, "", descriptionPatch(line.Value), nil)
@@ -108,7 +103,7 @@ func (l *Load) writeRandomRegister(ctx context.Context, c *client, n int) {
 
 func (l *Load) readRandomRegister(ctx context.Context, c *client, _ int) {
 	// The history records the error.
-	_ = l.readRegister(ctx, c, l.registers[c.random.IntN(registerCount)])
+	_ = l.readRegister(ctx, c, l.registers[c.random.IntN(len(l.registers))])
 }
 
 func (l *Load) readRegister(ctx context.Context, c *client, key string) error {
@@ -125,14 +120,7 @@ func (l *Load) readRegister(ctx context.Context, c *client, key string) error {
 // createAPIAndRetry creates an API and then retries the same request, as an SDK does after losing a response. The
 // retry goes to a random node.
 func (l *Load) createAPIAndRetry(ctx context.Context, c *client, n int) {
-	if n%10 != 0 {
-		// Create an API only at every tenth tick, because these APIs are never deleted.
-		return
-	}
 	token := fmt.Sprintf("%s-%d-%d", c.name, l.cfg.Record.Epoch().Unix(), n)
-	l.mu.Lock()
-	l.tokens[token] = true
-	l.mu.Unlock()
 	nodes := l.nodes()
 	for _, node := range []Member{c.target, nodes[c.random.IntN(len(nodes))]} {
 		answered := l.cfg.Record.BeginCall(history.Line{Kind: history.Once, Client: c.name, Target: node.Name, Key: token})
@@ -143,11 +131,27 @@ func (l *Load) createAPIAndRetry(ctx context.Context, c *client, n int) {
 			line.Value = made.ID
 		})
 	}
+	if unlisted := l.addTokens(token); l.cfg.Mix.Retained > 0 && unlisted >= l.cfg.Mix.Retained {
+		// After a failure, the next list covers the same tokens. An API that is not deleted does no harm.
+		ids, _ := l.listCreated(ctx, c.target)
+		for _, id := range ids {
+			_, _ = l.callAPIGateway(ctx, c.target, "DELETE", "/restapis/"+id, "", nil, nil)
+		}
+	}
 }
 
-func (l *Load) nodes() []Member {
+func (l *Load) addTokens(tokens ...string) (total int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.tokens = append(l.tokens, tokens...)
+	return len(l.tokens)
+}
+
+func (l *Load) nodes() []Member { return nodesOf(l.cfg.Members()) }
+
+func nodesOf(members []Member) []Member {
 	var out []Member
-	for _, m := range l.cfg.Members() {
+	for _, m := range members {
 		if m.API != "" {
 			out = append(out, m)
 		}
@@ -160,7 +164,7 @@ func (l *Load) nodes() []Member {
 func (l *Load) RecordFinalState(ctx context.Context) error {
 	err := errors.New("no node runs")
 	for _, m := range l.nodes() {
-		err = watchdog.Guard(ctx, m.API, finalStateLimit, func(ctx context.Context) error { return l.recordFinalStateAt(ctx, m) })
+		err = l.cfg.Transport.Guard(ctx, m, finalStateLimit, func(ctx context.Context) error { return l.recordFinalStateAt(ctx, m) })
 		if err == nil {
 			return nil
 		}
@@ -180,6 +184,16 @@ func (l *Load) recordFinalStateAt(ctx context.Context, node Member) error {
 	if err := l.downloadAll(ctx, node); err != nil {
 		return err
 	}
+	_, err := l.listCreated(ctx, node)
+	return err
+}
+
+// listCreated records which APIs the creates since the last list have produced, and returns their IDs.
+func (l *Load) listCreated(ctx context.Context, node Member) (ids []string, err error) {
+	l.mu.Lock()
+	tokens := l.tokens
+	l.tokens = nil
+	l.mu.Unlock()
 	found := map[string][]string{}
 	began := l.cfg.Record.Now()
 	var version uint64
@@ -192,9 +206,9 @@ func (l *Load) recordFinalStateAt(ctx context.Context, node Member) error {
 		if position != "" {
 			query.Set("position", position)
 		}
-		var err error
 		if version, err = l.callAPIGateway(ctx, node, "GET", "/restapis?"+query.Encode(), "", nil, &page); err != nil {
-			return err
+			l.addTokens(tokens...)
+			return nil, err
 		}
 		for _, item := range page.Item {
 			found[item.Name] = append(found[item.Name], item.ID)
@@ -203,9 +217,8 @@ func (l *Load) recordFinalStateAt(ctx context.Context, node Member) error {
 			break
 		}
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for token := range l.tokens {
+	for _, token := range tokens {
+		ids = append(ids, found[token]...)
 		l.cfg.Record.Add(history.Line{
 			Kind:    history.List,
 			Target:  node.Name,
@@ -217,5 +230,5 @@ func (l *Load) recordFinalStateAt(ctx context.Context, node Member) error {
 			Version: version,
 		})
 	}
-	return nil
+	return ids, nil
 }

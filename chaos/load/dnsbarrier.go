@@ -3,31 +3,21 @@ package load
 import (
 	"context"
 	"fmt"
-	"net"
-	"net/netip"
 	"time"
 
-	"google.golang.org/grpc"
-
 	"github.com/posternhq/postern/chaos/history"
-	"github.com/posternhq/postern/chaos/traffic"
-	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/sched"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )
 
-// DNSBarrierChecker tests the barrier in DNS, in real and in simulated runs. It creates and deletes an endpoint in a
+// dnsBarrierChecker tests the barrier in DNS. It creates and deletes an endpoint in a
 // VPC of its own. After each write it waits for DNS, and at once looks up the endpoint's names. The lookups
 // also fill the caches whose answers the next wait must outlast.
-type DNSBarrierChecker struct {
-	Record *history.Recorder
-	// Resolve looks up a name at the VPC's resolver in each DNS server. It calls found with each answer, and
-	// skips the servers that fail. The address is empty if the name has none.
-	Resolve func(ctx context.Context, name string, found func(server, address string))
-	// VPC is set by CreateVPC.
-	VPC string
-
+type dnsBarrierChecker struct {
+	load     *Load
+	vpc      string
+	client   *adminv1.EnsureClientResponse
 	subnet   string
 	endpoint *ec2v1.VpcEndpoint
 	// writes counts the acknowledged writes. The endpoint exists after an odd number of them.
@@ -38,41 +28,41 @@ type DNSBarrierChecker struct {
 
 const recheckerName = "rechecker"
 
-// CreateVPC creates the VPC.
-func (r *DNSBarrierChecker) CreateVPC(ctx context.Context, conn grpc.ClientConnInterface) error {
+// createVPC creates the VPC, and a client in it.
+func (r *dnsBarrierChecker) createVPC(ctx context.Context, node Member) error {
+	conn, err := r.load.cfg.Transport.Dial(node)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
 	ec2 := ec2v1.NewEC2Client(conn)
 	cidr := new("10.253.0.0/24")
 	vpc, err := ec2.CreateVpc(ctx, &ec2v1.CreateVpcRequest{CidrBlock: cidr})
 	if err != nil {
 		return err
 	}
-	r.VPC = vpc.GetVpc().GetVpcId()
+	r.vpc = vpc.GetVpc().GetVpcId()
 	enabled := &ec2v1.AttributeBooleanValue{Value: new(true)}
-	if _, err := ec2.ModifyVpcAttribute(ctx, &ec2v1.ModifyVpcAttributeRequest{VpcId: &r.VPC, EnableDnsHostnames: enabled}); err != nil {
+	if _, err := ec2.ModifyVpcAttribute(ctx, &ec2v1.ModifyVpcAttributeRequest{VpcId: &r.vpc, EnableDnsHostnames: enabled}); err != nil {
 		return err
 	}
-	subnet, err := ec2.CreateSubnet(ctx, &ec2v1.CreateSubnetRequest{VpcId: &r.VPC, CidrBlock: cidr})
+	subnet, err := ec2.CreateSubnet(ctx, &ec2v1.CreateSubnetRequest{VpcId: &r.vpc, CidrBlock: cidr})
+	if err != nil {
+		return err
+	}
 	r.subnet = subnet.GetSubnet().GetSubnetId()
+	r.client, err = adminv1.NewAdminClient(conn).EnsureClient(ctx, &adminv1.EnsureClientRequest{Vpc: r.vpc})
 	return err
 }
 
-// WriteAndCheck makes the next write and checks its effect. wait must wait until DNS shows the newest version.
-// After a failure, the next call continues at the failed part.
-func (r *DNSBarrierChecker) WriteAndCheck(ctx context.Context, conn grpc.ClientConnInterface, wait func() (uint64, error)) {
-	if r.checked == r.writes && r.toggleEndpoint(ctx, conn) != nil {
+// writeAndCheck makes the next write and checks its effect. After a failure, the next call continues at the failed part.
+func (r *dnsBarrierChecker) writeAndCheck(ctx context.Context, node Member) {
+	if r.checked == r.writes && r.toggleEndpoint(ctx, node) != nil {
 		return
 	}
-	answered := r.Record.BeginCall(history.Line{Kind: history.Wait, Client: recheckerName, Target: history.DNS})
-	version, err := wait()
-	answered(func(line *history.Line) {
-		line.Outcome = history.OK
-		line.Version = version
-		if err != nil {
-			line.Outcome = history.Failed
-			line.Error = err.Error()
-		}
-	})
-	if err != nil {
+	cfg := r.load.cfg
+	wait := func() (uint64, error) { return cfg.Transport.Wait(ctx, node, []string{history.DNS}) }
+	if !r.load.recordWait(recheckerName, history.DNS, wait) {
 		return
 	}
 	r.checked = r.writes
@@ -82,23 +72,23 @@ func (r *DNSBarrierChecker) WriteAndCheck(ctx context.Context, conn grpc.ClientC
 	}
 	// No API has the first name, so only the endpoint's private DNS resolves it.
 	for _, name := range []string{apiHost("nosuchapi0"), r.endpoint.GetDnsEntrys()[0].GetDnsName()} {
-		r.Resolve(ctx, name, func(server, address string) {
-			r.Record.AddEvent(history.Line{Kind: kind, Client: recheckerName, Target: server, Key: name, Value: address})
-		})
+		for _, result := range cfg.Transport.ResolveInVPC(ctx, r.client, name) {
+			if result.Code == "NOERROR" || result.Code == "NXDOMAIN" {
+				cfg.Record.AddEvent(history.Line{Kind: kind, Client: recheckerName, Target: result.Target, Key: name, Value: result.Value})
+			}
+		}
 	}
 }
 
-// DeleteEndpoint tries to delete the endpoint. If a fault has delayed its interface, later waits would include that delay.
-func (r *DNSBarrierChecker) DeleteEndpoint(ctx context.Context, conn grpc.ClientConnInterface) {
-	if r.endpointExists() {
-		_ = r.toggleEndpoint(ctx, conn)
-	}
-}
-
-func (r *DNSBarrierChecker) endpointExists() bool { return r.writes%2 == 1 }
+func (r *dnsBarrierChecker) endpointExists() bool { return r.writes%2 == 1 }
 
 // toggleEndpoint creates or deletes the endpoint. Both requests are idempotent, so a late duplicate changes nothing.
-func (r *DNSBarrierChecker) toggleEndpoint(ctx context.Context, conn grpc.ClientConnInterface) error {
+func (r *dnsBarrierChecker) toggleEndpoint(ctx context.Context, node Member) error {
+	conn, err := r.load.cfg.Transport.Dial(node)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
 	ec2 := ec2v1.NewEC2Client(conn)
 	if r.endpointExists() {
 		request := &ec2v1.DeleteVpcEndpointsRequest{VpcEndpointIds: []string{r.endpoint.GetVpcEndpointId()}}
@@ -107,9 +97,9 @@ func (r *DNSBarrierChecker) toggleEndpoint(ctx context.Context, conn grpc.Client
 		}
 	} else {
 		created, err := ec2.CreateVpcEndpoint(ctx, &ec2v1.CreateVpcEndpointRequest{
-			ClientToken:       new(fmt.Sprint(r.VPC, "-", r.writes)),
+			ClientToken:       new(fmt.Sprint(r.vpc, "-", r.writes)),
 			VpcEndpointType:   new("Interface"),
-			VpcId:             &r.VPC,
+			VpcId:             &r.vpc,
 			SubnetIds:         []string{r.subnet},
 			ServiceName:       new("com.amazonaws." + region + ".execute-api"),
 			PrivateDnsEnabled: new(true),
@@ -123,58 +113,27 @@ func (r *DNSBarrierChecker) toggleEndpoint(ctx context.Context, conn grpc.Client
 	return nil
 }
 
-// prepareDNSBarrierChecker creates the load's DNSBarrierChecker, unless DNS is too slow to wait for, or the cluster has other
+// prepareDNSBarrierChecker creates the load's dnsBarrierChecker, unless DNS is too slow to wait for, or the cluster has other
 // users, who would be left with its VPC.
 func (l *Load) prepareDNSBarrierChecker(ctx context.Context) error {
 	if l.cfg.Shared || l.dnsLimits.TooSlowToAwait() {
 		return nil
 	}
-	o := &observer{load: l}
-	defer o.close()
-	node := l.nodes()[0]
-	l.rechecker = &DNSBarrierChecker{Record: l.cfg.Record}
-	if err := l.rechecker.CreateVPC(ctx, o.conn(node)); err != nil {
-		return err
-	}
-	client, err := o.adminClient(node).EnsureClient(ctx, &adminv1.EnsureClientRequest{Vpc: l.rechecker.VPC})
-	if err != nil {
-		return err
-	}
-	resolver, err := netip.ParseAddr(client.GetResolver())
-	l.rechecker.Resolve = func(ctx context.Context, name string, found func(server, address string)) {
-		for _, port := range client.GetDnsPorts() {
-			address := netip.AddrPortFrom(resolver, uint16(port)).String()
-			dial := func(ctx context.Context, network, address string) (net.Conn, error) {
-				return netx.Host().Dial(ctx, network, address)
-			}
-			result := traffic.NameServer{Address: address, Dial: dial}.Resolve(ctx, name)
-			if result.Code == "NOERROR" || result.Code == "NXDOMAIN" {
-				found(address, result.Value)
-			}
-		}
-	}
-	return err
+	l.rechecker = &dnsBarrierChecker{load: l}
+	return l.rechecker.createVPC(ctx, l.nodes()[0])
 }
 
 func (l *Load) runDNSBarrierChecker(ctx context.Context) {
 	if l.rechecker == nil {
 		return
 	}
-	o := &observer{load: l}
-	defer o.close()
-	var node Member
-	for n := 0; sched.Sleep(ctx, waitInterval); n++ {
-		nodes := l.nodes()
-		if len(nodes) == 0 {
-			continue
-		}
-		node = nodes[n%len(nodes)]
-		step, cancel := context.WithTimeout(ctx, requestTimeout)
-		l.rechecker.WriteAndCheck(step, o.conn(node),
-			func() (uint64, error) { return o.waitForNewestVersionAt(step, node, []string{history.DNS}) })
-		cancel()
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+	l.visitNodes(ctx, l.rechecker.writeAndCheck)
+	// Try to delete the endpoint. If a fault has delayed its interface, later waits would include that delay.
+	ctx, cancel := sched.WithTimeout(context.WithoutCancel(ctx), l.cfg.Sched, time.Second, nil)
 	defer cancel()
-	l.rechecker.DeleteEndpoint(ctx, o.conn(node))
+	for _, node := range l.nodes() {
+		if !l.rechecker.endpointExists() || l.rechecker.toggleEndpoint(ctx, node) == nil {
+			return
+		}
+	}
 }

@@ -2,12 +2,9 @@ package load
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
 	"strconv"
 	"sync"
@@ -40,8 +37,10 @@ func (l *Load) createResources(ctx context.Context) error {
 	if len(nodes) == 0 {
 		return errors.New("no node runs")
 	}
-	if _, _, err := l.callS3(ctx, nodes[0], http.MethodPut, "", nil); err != nil {
-		return fmt.Errorf("create a bucket: %w", err)
+	if l.cfg.Mix.HasS3 {
+		if _, _, err := l.callS3(ctx, nodes[0], http.MethodPut, "", nil); err != nil {
+			return fmt.Errorf("create a bucket: %w", err)
+		}
 	}
 	type api struct{ ID, RootResourceID string }
 	create := func(name, kind string) (made api, err error) {
@@ -52,7 +51,7 @@ func (l *Load) createResources(ctx context.Context) error {
 		_, err = l.callAPIGateway(ctx, nodes[0], "POST", "/restapis", "", in, &made)
 		return made, err
 	}
-	for i := range registerCount {
+	for i := range l.cfg.Mix.Registers {
 		made, err := create(fmt.Sprint("register ", i), "REGIONAL")
 		if err != nil {
 			return err
@@ -92,12 +91,12 @@ func (l *Load) createResources(ctx context.Context) error {
 		switch one.name {
 		case "shop":
 			l.shop.id, l.shop.method = made.ID, method
-			l.maybeRedeployShopAPI(ctx, &client{name: "deployer", target: nodes[0]}, 0)
+			l.redeployShopAPI(ctx, &client{name: "deployer", target: nodes[0]}, 0)
 		case "gate":
 			l.gate.ids[0] = made.ID
 		case "other gate":
 			l.gate.ids[1] = made.ID
-			l.maybeDeployNextPolicies(ctx, &client{name: "governor", target: nodes[0]}, policyDeployOffset)
+			l.deployNextPolicies(ctx, &client{name: "governor", target: nodes[0]}, 0)
 		default:
 			l.private.api = made.ID
 			l.aliases = append(l.aliases, alias{api: made.ID})
@@ -125,11 +124,31 @@ func (l *Load) setResponseNumber(ctx context.Context, node Member, api, method s
 }
 
 func (l *Load) createDeployment(ctx context.Context, node Member, api string) (version uint64, err error) {
-	return l.callAPIGateway(ctx, node, "POST", "/restapis/"+api+"/deployments", "", map[string]any{"stageName": "live"}, nil)
+	var made struct{ ID string }
+	version, err = l.callAPIGateway(ctx, node, "POST", "/restapis/"+api+"/deployments", "", map[string]any{"stageName": "live"}, &made)
+	if err == nil && l.cfg.Mix.Retained > 0 {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.deployments[api] = append(l.deployments[api], made.ID)
+	}
+	return version, err
 }
 
-func (l *Load) maybeRedeployShopAPI(ctx context.Context, c *client, n int) {
-	if n%20 != 0 || !l.shop.mu.TryLock() {
+// deleteOldDeployments deletes the deployments of an API that exceed Mix.Retained.
+func (l *Load) deleteOldDeployments(ctx context.Context, node Member, api string) {
+	l.mu.Lock()
+	all := l.deployments[api]
+	excess := max(len(all)-l.cfg.Mix.Retained, 0)
+	l.deployments[api] = all[excess:]
+	l.mu.Unlock()
+	for _, id := range all[:excess] {
+		// A deployment that is not deleted does no harm.
+		_, _ = l.callAPIGateway(ctx, node, "DELETE", "/restapis/"+api+"/deployments/"+id, "", nil, nil)
+	}
+}
+
+func (l *Load) redeployShopAPI(ctx context.Context, c *client, _ int) {
+	if !l.shop.mu.TryLock() {
 		return
 	}
 	defer l.shop.mu.Unlock()
@@ -152,44 +171,17 @@ func (l *Load) maybeRedeployShopAPI(ctx context.Context, c *client, n int) {
 	if err == nil {
 		l.shop.acknowledged.Store(version)
 	}
+	l.deleteOldDeployments(ctx, c.target, l.shop.id)
 }
 
-type dialer func(ctx context.Context, network, address string) (net.Conn, error)
-
-// edgeDialer returns a dialer that connects to one edge, regardless of the host name.
-func edgeDialer(m Member) dialer {
-	return func(ctx context.Context, network, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, network, m.Public)
-	}
-}
-
-func (l *Load) getFromEdge(ctx context.Context, host string, dial dialer, header http.Header) (*http.Response, []byte, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+host+"/live", nil)
-	if err != nil {
-		return nil, nil, err
-	}
-	// The agent keeps the edges from reporting this request as one of the user's.
-	req.Header.Set("User-Agent", l.userAgent)
-	for name, values := range header {
-		req.Header[name] = values
-	}
-	// Use a new connection for each request, so that failures of new connections show immediately.
-	client := http.Client{Transport: &http.Transport{
-		TLSClientConfig: &tls.Config{RootCAs: l.cfg.Roots, ServerName: host}, DialContext: dial, DisableKeepAlives: true,
-	}}
-	resp, err := client.Do(req)
-	if err != nil {
-		return nil, nil, err
-	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(resp.Body)
-	return resp, body, err
+func (l *Load) getFromEdge(ctx context.Context, host string, edge Member, header http.Header) (*http.Response, []byte, error) {
+	return l.cfg.Transport.Get(ctx, EdgeRequest{Edge: edge.Public, Host: host, Header: header})
 }
 
 func (l *Load) invokeShopAPI(ctx context.Context, c *client, _ int) {
 	answered := l.cfg.Record.BeginCall(history.Line{Kind: history.Invoke, Client: c.name, Target: c.target.Name,
 		Key: "deployment/" + l.shop.id})
-	resp, body, err := l.getFromEdge(ctx, l.shop.host(), edgeDialer(c.target), nil)
+	resp, body, err := l.getFromEdge(ctx, l.shop.host(), c.target, nil)
 	answered(func(line *history.Line) {
 		if err != nil {
 			line.Outcome, line.Error = history.Failed, err.Error()
@@ -209,14 +201,11 @@ func (l *Load) invokeShopAPI(ctx context.Context, c *client, _ int) {
 }
 
 // sendForgedRequest calls the private API from outside every VPC, and claims to come from within.
-func (l *Load) sendForgedRequest(ctx context.Context, c *client, n int) {
-	if n%5 != 0 {
-		return
-	}
+func (l *Load) sendForgedRequest(ctx context.Context, c *client, _ int) {
 	answered := l.cfg.Record.BeginCall(history.Line{Kind: history.Forge, Client: c.name, Target: c.target.Name, Key: l.private.api})
-	resp, _, err := l.getFromEdge(ctx, l.private.host(), edgeDialer(c.target), http.Header{
-		"X-Forwarded-For": {"10.0.0.5"}, "X-Amzn-Vpce-Id": {"vpce-0123456789abcdef0"}, "X-Amzn-Vpc-Id": {"vpc-0123456789abcdef0"},
-		"X-Apigw-Api-Id": {l.private.api}, "X-Postern-Source-Vpce": {"vpce-0123456789abcdef0"},
+	resp, _, err := l.getFromEdge(ctx, l.private.host(), c.target, http.Header{
+		"X-Forwarded-For": {"10.0.0.5"}, "X-Amzn-Vpce-Id": {l.private.endpoint}, "X-Amzn-Vpc-Id": {l.private.vpc},
+		"X-Apigw-Api-Id": {l.private.api}, "X-Postern-Source-Vpce": {l.private.endpoint},
 	})
 	answered(func(line *history.Line) {
 		switch {

@@ -38,15 +38,10 @@ var Policies = []Policy{
 		`{"Effect":"Deny","Principal":"*","Action":"execute-api:Invoke","Resource":"execute-api:/*"}]}`, history.Denied},
 }
 
-// policyDeployOffset is the position, in each cycle of 20 client operations, at which a client deploys the next
-// resource policies to the gate APIs. The shop API is deployed at position 0, so the deployments
-// don't coincide.
-const policyDeployOffset = 10
-
-// maybeDeployNextPolicies makes the next two deployments in Policies. After a failure, the next call repeats the deployment.
-func (l *Load) maybeDeployNextPolicies(ctx context.Context, c *client, n int) {
+// deployNextPolicies makes the next two deployments in Policies. After a failure, the next call repeats the deployment.
+func (l *Load) deployNextPolicies(ctx context.Context, c *client, _ int) {
 	g := &l.gate
-	if n%20 != policyDeployOffset || !g.mu.TryLock() {
+	if !g.mu.TryLock() {
 		return
 	}
 	defer g.mu.Unlock()
@@ -77,6 +72,7 @@ func (l *Load) deployPolicy(ctx context.Context, c *client, next Policy) bool {
 	})
 	version, err := l.createDeployment(ctx, c.target, api)
 	answered(func(line *history.Line) { setOutcome(line, version, err) })
+	l.deleteOldDeployments(ctx, c.target, api)
 	return err == nil
 }
 
@@ -84,7 +80,7 @@ func (l *Load) deployPolicy(ctx context.Context, c *client, next Policy) bool {
 func (l *Load) invokePolicyAPI(ctx context.Context, c *client, n int) {
 	api := l.gate.ids[n%2]
 	answered := l.cfg.Record.BeginCall(history.Line{Kind: history.Enter, Client: c.name, Target: c.target.Name, Key: "policy/" + api})
-	resp, body, err := l.getFromEdge(ctx, apiHost(api), edgeDialer(c.target), nil)
+	resp, body, err := l.getFromEdge(ctx, apiHost(api), c.target, nil)
 	answered(func(line *history.Line) {
 		if err != nil {
 			line.Outcome, line.Error = history.Failed, err.Error()

@@ -1,14 +1,13 @@
 package load
 
 import (
-	"bufio"
 	"context"
 	"net/http"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
+	"github.com/prometheus/common/expfmt"
+	"github.com/prometheus/common/model"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -20,21 +19,21 @@ const termInterval = time.Second
 
 // recordLeader records the leader and its term, if either has changed. leader is empty if there is none.
 func (o *observer) recordLeader(ctx context.Context, leader string) {
-	now := o.load.cfg.Record.Now()
+	now := o.Record.Now()
 	line := history.Line{Kind: history.Leader, Target: leader, Call: now, Return: now}
 	changed := o.leader.Kind == "" || o.leader.Outcome == history.Unknown || leader != o.leader.Target
 	if !changed {
 		line.Term = o.leader.Term
 	}
 	if line.Term == 0 || time.Since(o.termReadAt) > termInterval {
-		if term := o.load.readTerm(ctx, leader); term > 0 {
+		if term := o.readTerm(ctx, leader); term > 0 {
 			line.Term = term
 			o.termReadAt = time.Now()
 		}
 	}
 	if changed || line.Term != o.leader.Term {
 		o.leader = line
-		o.load.cfg.Record.Add(line)
+		o.Record.Add(line)
 	}
 }
 
@@ -60,44 +59,46 @@ func (o *observer) recordFailedSample(silent []string) {
 		return
 	}
 	o.leader = history.Line{Kind: history.Leader, Outcome: history.Unknown, Members: silent}
-	o.load.cfg.Record.AddEvent(o.leader)
+	o.Record.AddEvent(o.leader)
 }
 
 // readTerm returns the Raft term of a node from its metrics. It returns 0 unless the node responds that it leads.
-func (l *Load) readTerm(ctx context.Context, leader string) uint64 {
+func (o *observer) readTerm(ctx context.Context, leader string) uint64 {
 	// A leader that hangs must not keep the observer from noticing its successor.
 	ctx, cancel := context.WithTimeout(ctx, observeInterval)
 	defer cancel()
-	for _, m := range l.nodes() {
+	for _, m := range nodesOf(o.Members()) {
 		if m.Name != leader {
 			continue
 		}
-		metrics := l.readMetrics(ctx, m)
-		if metrics["postern_cluster_leader_state"] == "1" {
-			// A missing or malformed value yields 0.
-			term, _ := strconv.ParseFloat(metrics["postern_cluster_term_number"], 64)
-			return uint64(term)
+		metrics := o.readGauges(ctx, m)
+		if metrics["postern_cluster_leader_state"] == 1 {
+			return uint64(metrics["postern_cluster_term_number"])
 		}
 	}
 	return 0
 }
 
-// readMetrics returns the values of a process's metrics by their names, without labels. It returns nil after an error.
-func (l *Load) readMetrics(ctx context.Context, m Member) map[string]string {
+// readGauges returns the values of a process's gauges by their names, without labels. It returns nil after an error.
+func (o *observer) readGauges(ctx context.Context, m Member) map[string]float64 {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+m.Admin+"/metrics", nil)
 	if err != nil {
 		return nil
 	}
-	resp, err := l.http.Do(req)
+	resp, err := o.RoundTrip(req)
 	if err != nil {
 		return nil
 	}
 	defer resp.Body.Close()
-	values := map[string]string{}
-	for lines := bufio.NewScanner(resp.Body); lines.Scan(); {
-		text := lines.Text()
-		if end := strings.IndexAny(text, "{ "); end > 0 {
-			values[text[:end]] = text[strings.LastIndexByte(text, ' ')+1:]
+	parser := expfmt.NewTextParser(model.UTF8Validation)
+	families, err := parser.TextToMetricFamilies(resp.Body)
+	if err != nil {
+		return nil
+	}
+	values := map[string]float64{}
+	for name, family := range families {
+		for _, metric := range family.GetMetric() {
+			values[name] = metric.GetGauge().GetValue()
 		}
 	}
 	return values

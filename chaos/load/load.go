@@ -4,26 +4,23 @@
 // The load is open-loop: each client starts its operations at fixed times, without waiting for earlier
 // responses, and each process has its own clients. A hung process therefore hides neither its own latency
 // nor the responses of other processes. Package check evaluates the history.
+//
+// The same clients run against real processes and in a simulation, so they follow the rules of package sched.
 package load
 
 import (
 	"context"
-	"crypto/x509"
 	"fmt"
-	"math/rand/v2"
-	"net/http"
+	"maps"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/posternhq/postern/chaos/calls"
 	"github.com/posternhq/postern/chaos/history"
-	"github.com/posternhq/postern/chaos/pace"
 	"github.com/posternhq/postern/internal/requestfeed"
 	"github.com/posternhq/postern/internal/sched"
-	"github.com/posternhq/postern/internal/watchdog"
 )
 
 // Member is a process of the cluster, with the addresses at which clients reach it.
@@ -48,14 +45,17 @@ type Member struct {
 type Config struct {
 	Record *history.Recorder
 	// Members returns the cluster's current members, which may change during a run.
-	Members func() []Member
-	Roots   *x509.CertPool
-	// EdgePort is the port on which edges listen at the addresses of VPC endpoints.
-	EdgePort int
-	// Rate is how many operations each client begins in a second.
+	Members   func() []Member
+	Transport Transport
+	Mix       Mix
+	// Sched runs the clients. If it is nil, they run on goroutines and real time.
+	Sched sched.Scheduler
+	// Rest, if set, blocks for as long as the clients should start no operations.
+	Rest func(context.Context)
+	// Rate is the number of ticks per second. Most clients begin one operation at each tick.
 	Rate float64
 	Seed uint64
-	// Shared is true if the cluster may have other users. Their writes are then recorded too.
+	// Shared is true if the cluster may have other users.
 	Shared bool
 }
 
@@ -70,8 +70,7 @@ const (
 // Load generates client traffic against a cluster. New creates the resources that it needs, and Run starts
 // it.
 type Load struct {
-	cfg  Config
-	http *http.Client
+	cfg Config
 	// userAgent is a User-Agent that is unique to this load.
 	userAgent string
 
@@ -83,7 +82,7 @@ type Load struct {
 	private   privateAPI
 	dnsLimits DNSLimits
 	// rechecker is nil if the load does not test the barrier in DNS.
-	rechecker *DNSBarrierChecker
+	rechecker *dnsBarrierChecker
 	// aliasMu allows only one client at a time to change an API's association with the VPC endpoint. It guards
 	// aliases.
 	aliasMu sync.Mutex
@@ -92,20 +91,18 @@ type Load struct {
 	nextAlias atomic.Int64
 
 	mu sync.Mutex
-	// tokens contains the client tokens of all creates that were started.
-	tokens map[string]bool
+	// tokens contains the client tokens of the creates whose results have not been listed yet.
+	tokens []string
+	// deployments contains the IDs of each API's deployments, oldest first.
+	deployments map[string][]string
 	// uploaded contains the keys of the acknowledged objects.
 	uploaded []string
 }
 
 // New creates the resources that the clients use. All nodes must be healthy.
 func New(ctx context.Context, cfg Config) (*Load, error) {
-	l := &Load{
-		cfg:       cfg,
-		userAgent: UserAgent(cfg.Record),
-		tokens:    map[string]bool{},
-		http:      &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: maxInFlight, IdleConnTimeout: 10 * time.Second}},
-	}
+	cfg.Sched = sched.Or(cfg.Sched)
+	l := &Load{cfg: cfg, userAgent: UserAgent(cfg.Record), deployments: map[string][]string{}}
 	if err := l.prepare(ctx, l.createResources); err != nil {
 		return nil, fmt.Errorf("prepare the load: %w", err)
 	}
@@ -124,7 +121,7 @@ func (l *Load) prepare(ctx context.Context, step func(context.Context) error) er
 	if len(nodes) == 0 {
 		return step(ctx)
 	}
-	return watchdog.Guard(ctx, nodes[0].API, preparationLimit, step)
+	return l.cfg.Transport.Guard(ctx, nodes[0], preparationLimit, step)
 }
 
 // UserAgent returns the User-Agent that distinguishes the requests of a run from those of other users.
@@ -132,110 +129,54 @@ func UserAgent(record *history.Recorder) string {
 	return fmt.Sprint(requestfeed.LoadAgent, record.Epoch().UnixNano())
 }
 
-// client is a load client that repeatedly sends operations to one process of the cluster.
-type client struct {
-	name   string
-	target Member
-	random *rand.Rand
-	do     func(ctx context.Context, c *client, n int)
-	// scattered delays each operation by a random part of the interval.
-	scattered bool
-}
-
-// Run runs the clients until ctx ends. Operations that have begun may finish.
+// Run runs the clients until ctx ends. Operations that have begun may finish. Run fails if the history cannot be written,
+// because the guarantees cannot be checked without it.
 func (l *Load) Run(ctx context.Context) error {
-	group, ctx := errgroup.WithContext(ctx)
+	l.recordLimits()
+	ctx, stopAll := context.WithCancel(ctx)
+	group := sched.NewGroup(l.cfg.Sched, math.MaxInt32)
+	group.Go(func() { l.cfg.Transport.Observe(ctx) })
+	group.Go(func() { l.visitNodes(ctx, l.waitForEdges) })
+	group.Go(func() { l.runDNSBarrierChecker(ctx) })
 	running := map[string]context.CancelFunc{}
-	group.Go(func() error { l.observeCluster(ctx); return nil })
-	group.Go(func() error { l.runBarrierWaits(ctx); return nil })
-	group.Go(func() error { l.runDNSBarrierChecker(ctx); return nil })
-	group.Go(func() error { recordMachineLoad(ctx, l.cfg.Record); return nil })
-	for {
+	for ctx.Err() == nil && l.cfg.Record.Err() == nil {
 		// Processes are added and removed while the load runs.
-		now := map[string]bool{}
+		removed := maps.Clone(running)
 		for _, m := range l.cfg.Members() {
-			for _, c := range l.newClientsFor(m) {
-				now[c.name] = true
-				if running[c.name] != nil {
-					continue
-				}
+			delete(removed, m.Name)
+			if running[m.Name] == nil {
 				one, stop := context.WithCancel(ctx)
-				running[c.name] = stop
-				group.Go(func() error { l.runClient(one, c); return nil })
+				running[m.Name] = stop
+				l.startClients(one, group, m, l.clientsOf(m))
 			}
 		}
-		for name, stop := range running {
-			if !now[name] {
-				stop()
-				delete(running, name)
-			}
+		for name, stop := range removed {
+			stop()
+			delete(running, name)
 		}
-		select {
-		case <-ctx.Done():
-			for _, stop := range running {
-				stop()
-			}
-			err := group.Wait()
-			l.http.CloseIdleConnections()
-			if l.cfg.Record.Err() != nil {
-				return l.cfg.Record.Err()
-			}
-			return err
-		case <-time.After(time.Second):
-			if err := l.cfg.Record.Err(); err != nil {
-				// Stop the run, because the guarantees cannot be checked without the recorded history of
-				// requests.
-				return err
-			}
+		l.pause(ctx, time.Second)
+	}
+	stopAll()
+	group.Wait()
+	return l.cfg.Record.Err()
+}
+
+// recordLimits records the settings that the checkers need.
+func (l *Load) recordLimits() {
+	l.cfg.Record.AddEvent(l.dnsLimits.NameAddedLine(l.shop.host()))
+	l.cfg.Record.AddEvent(l.dnsLimits.ClockSpeedLine())
+	for _, m := range l.cfg.Members() {
+		if m.MaxStaleness > 0 {
+			l.cfg.Record.AddEvent(history.Line{Kind: history.Bound, Target: m.Name, Within: m.MaxStaleness.Microseconds()})
 		}
 	}
 }
 
-func (l *Load) newClientsFor(m Member) []*client {
-	var out []*client
-	add := func(kind string, do func(context.Context, *client, int)) {
-		name := kind + "@" + m.Name
-		seed := l.cfg.Seed
-		for _, r := range name {
-			seed = seed*31 + uint64(r)
-		}
-		out = append(out, &client{name: name, target: m, random: rand.New(rand.NewPCG(seed, 1)), do: do})
+// pause waits for d, and then for the end of any rest. It returns false if ctx has ended.
+func (l *Load) pause(ctx context.Context, d time.Duration) bool {
+	sched.Pause(ctx, l.cfg.Sched, d)
+	if l.cfg.Rest != nil {
+		l.cfg.Rest(ctx)
 	}
-	if m.API != "" {
-		add("writer", l.writeRandomRegister)
-		// If writes kept step with the requests to edges, no request would show what happens right after a commit.
-		out[len(out)-1].scattered = true
-		add("reader", l.readRandomRegister)
-		add("creator", l.createAPIAndRetry)
-		add("uploader", l.uploadObject)
-		add("downloader", l.downloadLatestObject)
-		add("deployer", l.maybeRedeployShopAPI)
-		add("governor", l.maybeDeployNextPolicies)
-		add("associator", l.toggleEndpointAssociation)
-	}
-	if m.Public != "" {
-		add("invoker", l.invokeShopAPI)
-		add("guest", l.invokePolicyAPI)
-		add("forger", l.sendForgedRequest)
-		add("insister", l.maybeInvokeWithMinVersion)
-		add("visitor", l.invokePrivateAPI)
-	}
-	if m.DNS != "" {
-		add("resolver", l.resolveSampleName)
-		add("follower", l.resolveChangingName)
-	}
-	return out
-}
-
-// runClient starts a client's operations at a fixed rate, without waiting for earlier responses.
-func (l *Load) runClient(ctx context.Context, c *client) {
-	schedule := pace.Schedule{Every: pace.IntervalForRate(l.cfg.Rate), InFlight: maxInFlight}
-	schedule.Run(ctx, func(n int, _ time.Time) {
-		if c.scattered && !sched.Sleep(ctx, rand.N(schedule.Every)) {
-			return
-		}
-		one, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
-		defer cancel()
-		c.do(one, c, n)
-	})
+	return ctx.Err() == nil
 }

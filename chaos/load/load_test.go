@@ -41,7 +41,7 @@ func TestEdgeIsBehindOnlyWith503AndRetryAfter(t *testing.T) {
 		{500, "1", history.Failed, ""},
 	} {
 		var got history.Line
-		RecordMinVersionResponse(&got, c.status, http.Header{"Retry-After": {c.retryAfter}}, nil)
+		recordMinVersionResponse(&got, c.status, http.Header{"Retry-After": {c.retryAfter}}, nil)
 		if got.Outcome != c.outcome || got.Value != c.value {
 			t.Errorf("recorded response: got outcome %s and value %q, want %+v", got.Outcome, got.Value, c)
 		}

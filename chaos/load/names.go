@@ -2,13 +2,11 @@ package load
 
 import (
 	"context"
-	"net"
 	"strconv"
 	"time"
 
 	"github.com/posternhq/postern/chaos/check"
 	"github.com/posternhq/postern/chaos/history"
-	"github.com/posternhq/postern/chaos/traffic"
 	"github.com/posternhq/postern/dnsprop/propagation"
 	"github.com/posternhq/postern/dnsprop/resolver"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -112,8 +110,8 @@ func (l *Load) aliasHost(a alias) string {
 
 // toggleEndpointAssociation associates a private API with the endpoint, or disassociates it. The APIs' other names must
 // keep working meanwhile.
-func (l *Load) toggleEndpointAssociation(ctx context.Context, c *client, n int) {
-	if n%15 != 0 || !l.aliasMu.TryLock() {
+func (l *Load) toggleEndpointAssociation(ctx context.Context, c *client, _ int) {
+	if !l.aliasMu.TryLock() {
 		return
 	}
 	defer l.aliasMu.Unlock()
@@ -163,24 +161,20 @@ func (l *Load) resolveSampleName(ctx context.Context, c *client, n int) {
 	l.resolveAndRecord(ctx, c, name)
 }
 
-// ChangingNameIndex returns the index of the name that resolveChangingName queries in its operation number n. The
-// argument next is the index of the next name to change. Every second query is for the name that changed last, and
-// the remaining queries cycle through all names.
-func ChangingNameIndex(n, next int) int {
-	if n%2 == 0 {
-		return (next + Names - 1) % Names
-	}
-	return n / 2 % Names
-}
-
-// resolveChangingName queries the names that the load adds and removes, to see when each change becomes visible.
+// resolveChangingName queries the names that the load adds and removes, to see when each change becomes visible. Each round of
+// queries begins with the name that changed last, and the remaining queries cycle through all names.
 func (l *Load) resolveChangingName(ctx context.Context, c *client, n int) {
-	l.resolveAndRecord(ctx, c, l.aliasHost(alias{api: l.aliases[ChangingNameIndex(n, int(l.nextAlias.Load()))].api}))
+	round := max(l.cfg.Mix.SamplesPerTick, 2)
+	i := n - n/round
+	if n%round == 0 {
+		i = int(l.nextAlias.Load()) + Names - 1
+	}
+	l.resolveAndRecord(ctx, c, l.aliasHost(alias{api: l.aliases[i%Names].api}))
 }
 
 func (l *Load) resolveAndRecord(ctx context.Context, c *client, name string) {
 	answered := l.cfg.Record.BeginCall(history.Line{Kind: history.Resolve, Client: c.name, Target: c.target.Name, Key: name})
-	result := traffic.NameServer{Address: c.target.DNS, Dial: new(net.Dialer).DialContext}.Resolve(ctx, name)
+	result := l.cfg.Transport.Resolve(ctx, c.target.DNS, name)
 	answered(func(line *history.Line) {
 		if result.Outcome == history.OK && result.Code != "NOERROR" && result.Code != "NXDOMAIN" {
 			line.Outcome, line.Error = history.Failed, "the answer is "+result.Code

@@ -4,18 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/netip"
 	"slices"
-	"strconv"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/internal/aws/partition"
-	"github.com/posternhq/postern/internal/netx"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )
@@ -27,9 +23,9 @@ type privateAPI struct {
 	vpc        string
 	endpoint   string
 	clientAddr netip.Addr
-	// eni is the address of the endpoint's network interface, as bound on this machine. It is empty if
+	// eni is the address of the endpoint's network interface, as bound on this machine. It is invalid if
 	// the endpoint has no network interface in an availability zone with an edge.
-	eni string
+	eni netip.Addr
 }
 
 // host returns the API's host name in the VPC.
@@ -47,8 +43,7 @@ func HasEdge(members []Member, zone string) bool {
 // requests to such a zone fail without any fault.
 func (p *privateAPI) createEndpointAndClient(ctx context.Context, l *Load, node Member) error {
 	members := l.cfg.Members()
-	port := l.cfg.EdgePort
-	conn, err := l.dialNode(node)
+	conn, err := l.cfg.Transport.Dial(node)
 	if err != nil {
 		return err
 	}
@@ -97,7 +92,7 @@ func (p *privateAPI) createEndpointAndClient(ctx context.Context, l *Load, node 
 	// Translate the network interface's VPC address to its loopback address 127.N.x.y. N identifies the VPC
 	// and is taken from the client's bind address, and x.y are the last two bytes of the VPC address.
 	low, high := vpc.As4(), p.clientAddr.As4()
-	p.eni = net.JoinHostPort(netip.AddrFrom4([4]byte{127, high[1], low[2], low[3]}).String(), strconv.Itoa(port))
+	p.eni = netip.AddrFrom4([4]byte{127, high[1], low[2], low[3]})
 	return nil
 }
 
@@ -123,7 +118,7 @@ func ensureEndpoint(ctx context.Context, ec2 ec2v1.EC2Client, subnet *ec2v1.Subn
 
 // invokePrivateAPI calls the private API from its VPC, over a new connection.
 func (l *Load) invokePrivateAPI(ctx context.Context, c *client, _ int) {
-	if l.private.eni == "" {
+	if !l.private.eni.IsValid() {
 		return
 	}
 	answered := l.cfg.Record.BeginCall(history.Line{
@@ -132,10 +127,7 @@ func (l *Load) invokePrivateAPI(ctx context.Context, c *client, _ int) {
 		Target: history.Edges,
 		Key:    "private/" + l.private.api,
 	})
-	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return netx.Host().Dial(ctx, "tcp", l.private.eni, netx.From(l.private.clientAddr))
-	}
-	resp, body, err := l.getFromEdge(ctx, l.private.host(), dial, nil)
+	resp, body, err := l.cfg.Transport.Get(ctx, EdgeRequest{From: l.private.clientAddr, To: l.private.eni, Host: l.private.host()})
 	answered(func(line *history.Line) {
 		switch {
 		case err != nil:
@@ -149,32 +141,3 @@ func (l *Load) invokePrivateAPI(ctx context.Context, c *client, _ int) {
 		}
 	})
 }
-
-// runBarrierWaits repeatedly asks a node to wait until all edges have the newest version, and records each wait in
-// the history.
-func (l *Load) runBarrierWaits(ctx context.Context) {
-	o := &observer{load: l, versions: map[string]uint64{}}
-	defer o.close()
-	for n := 0; ; n++ {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(waitInterval):
-		}
-		nodes := l.nodes()
-		if len(nodes) == 0 {
-			continue
-		}
-		one, cancel := context.WithTimeout(ctx, requestTimeout)
-		answered := l.cfg.Record.BeginCall(history.Line{Kind: history.Wait, Client: "waiter", Target: history.Edges})
-		version, err := o.waitForNewestVersionAt(one, nodes[n%len(nodes)], edgesOnlyKinds)
-		cancel()
-		answered(func(line *history.Line) {
-			if line.Outcome, line.Version = history.OK, version; err != nil {
-				line.Outcome, line.Error = history.Failed, err.Error()
-			}
-		})
-	}
-}
-
-const waitInterval = 300 * time.Millisecond

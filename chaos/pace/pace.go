@@ -8,7 +8,6 @@ package pace
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/posternhq/postern/internal/sched"
@@ -28,6 +27,10 @@ type Schedule struct {
 	// Start is the time from which the schedule counts. The first operation is due at Start + Every. If Start is
 	// zero, the schedule counts from the call of Run.
 	Start time.Time
+	// Sched runs the operations. If it is nil, they run on goroutines and real time.
+	Sched sched.Scheduler
+	// Rest, if set, is called before each operation, and may block. The schedule then continues in its old rhythm.
+	Rest func(context.Context)
 }
 
 // IntervalForRate returns the time between two starts at a rate per second.
@@ -41,58 +44,65 @@ const timerSlack = 2 * time.Millisecond
 
 // Run starts operations until ctx ends or Count is reached, and then waits for the running operations.
 //
-// It calls do in a new goroutine for each operation. The argument n counts the operations from 0, and due
+// It calls do in a new task for each operation. The argument n counts the operations from 0, and due
 // is the time at which the operation should have started. Latencies must be measured from due, so that they
 // include the time that an operation spent in the queue.
 func (s Schedule) Run(ctx context.Context, do func(n int, due time.Time)) {
+	s.Sched = sched.Or(s.Sched)
 	slots := make(chan struct{}, s.InFlight)
-	var running sync.WaitGroup
-	defer running.Wait()
+	for range s.InFlight {
+		slots <- struct{}{}
+	}
+	defer func() {
+		for range s.InFlight {
+			s.Sched.Wait(context.Background(), sched.Forever, slots)
+		}
+	}()
 	began := s.Start
 	if began.IsZero() {
-		began = time.Now()
+		began = s.Sched.Now()
 	}
 	var woke time.Time
 	for n := 0; ctx.Err() == nil && (s.Count == 0 || n < s.Count); n++ {
+		if s.Rest != nil {
+			before := s.Sched.Now()
+			s.Rest(ctx)
+			began = began.Add(s.Sched.Now().Sub(before).Truncate(s.Every))
+		}
 		due := began.Add(time.Duration(n+1) * s.Every)
-		if wait := time.Until(due); wait > 0 {
-			if !sched.Sleep(ctx, wait) {
+		if wait := due.Sub(s.Sched.Now()); wait > 0 {
+			if s.Sched.Wait(ctx, wait) == sched.Ended {
 				return
 			}
-			woke = due.Add(min(time.Since(due), timerSlack))
+			woke = due.Add(min(s.Sched.Now().Sub(due), timerSlack))
 		}
 		if !s.acquire(ctx, slots, due) {
 			continue
 		}
 		switch {
 		case s.Every == 0:
-			due = time.Now()
+			due = s.Sched.Now()
 		case woke.After(due):
 			due = woke
 		}
-		running.Go(func() {
-			defer func() { <-slots }()
+		s.Sched.Go(func() {
+			defer func() { slots <- struct{}{} }()
 			do(n, due)
 		})
 	}
 }
 
 // acquire takes a slot for an operation, and reports whether the operation may start.
-func (s Schedule) acquire(ctx context.Context, slots chan<- struct{}, due time.Time) bool {
+func (s Schedule) acquire(ctx context.Context, slots <-chan struct{}, due time.Time) bool {
 	if s.Queue || s.Every == 0 {
-		select {
-		case slots <- struct{}{}:
-			return true
-		case <-ctx.Done():
-			return false
-		}
+		return s.Sched.Wait(ctx, sched.Forever, slots) != sched.Ended
 	}
-	if time.Since(due) > s.Every {
+	if s.Sched.Now().Sub(due) > s.Every {
 		// The next operation is due already, because this process was stalled. Do not catch up in a burst.
 		return false
 	}
 	select {
-	case slots <- struct{}{}:
+	case <-slots:
 		return true
 	default:
 		return false

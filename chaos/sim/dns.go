@@ -2,9 +2,8 @@ package sim
 
 import (
 	"context"
-	"net/netip"
-	"strings"
 
+	"github.com/miekg/dns"
 	"google.golang.org/grpc"
 
 	"github.com/posternhq/postern/dnsprop"
@@ -18,7 +17,6 @@ type dnsProcess struct {
 	p        *process
 	server   *dnsprop.Server
 	receiver *dnsreceive.Receiver
-	handler  *message.Handler
 }
 
 func (l *cluster) startDNS(m *member) error {
@@ -47,30 +45,17 @@ func (l *cluster) startDNS(m *member) error {
 	}); err != nil {
 		return err
 	}
-	d.handler = d.server.Handler("public")
 	m.dns = d
 	p.Go(func() { _ = d.receiver.Run(context.Background()) })
 	return nil
 }
 
-const typeA = 1
-
-// queryResolver looks up a name at a resolver, which may be nil. The address is "" if the name has none.
-func queryResolver(resolver *message.Handler, name string, from netip.Addr) (address string, ttl uint32, answered bool) {
-	if resolver == nil || !resolver.Ready() {
-		return "", 0, false
+// respond answers a query at a name server or resolver of the process. dnsprop.Server.Handler lists the places.
+func (d *dnsProcess) respond(place, name string) message.Reply {
+	handler := d.server.Handler(place)
+	if handler == nil || !handler.Ready() {
+		return message.Reply{Rcode: dns.RcodeServerFailure}
 	}
-	name = strings.ToLower(name) + "."
-	reply := resolver.Responder.Respond(message.Query{Name: name, Key: name, Type: typeA, Source: from})
-	const noError, noName = 0, 3
-	if reply.Rcode != noError && reply.Rcode != noName {
-		return "", 0, false
-	}
-	for _, rr := range reply.Answer {
-		fields := strings.Fields(rr.String())
-		if _, err := netip.ParseAddr(fields[len(fields)-1]); err == nil {
-			return fields[len(fields)-1], rr.Header().Ttl, true
-		}
-	}
-	return "", 0, true
+	name = dns.CanonicalName(name)
+	return handler.Responder.Respond(message.Query{Name: name, Key: name, Type: dns.TypeA, Source: publicClientAddr})
 }

@@ -8,6 +8,6 @@
 //
 // The simulation runs the real services and interceptors, the state machine and its raft snapshots, the
 // publisher and the barrier, the stream client, the compiler, the edge's request pipeline, and the DNS
-// server. It models consensus (raftnode.go), disks, networks, and the clients of package chaos/load. It
-// omits sockets, TLS, certificates and the AWS wire protocols.
+// server, under the clients of package chaos/load. It models consensus (raftnode.go), disks and networks. It
+// omits sockets, TLS and certificates.
 package sim

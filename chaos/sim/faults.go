@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/posternhq/postern/chaos/calls"
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/lab"
@@ -19,8 +18,6 @@ import (
 // faultInjector injects and ends faults in the simulated cluster, as package lab does for real processes.
 type faultInjector struct {
 	*cluster
-	calls          *calls.Tally
-	checkGuarantee func(guarantee int) (holds bool, evidence any)
 	// keepLoadActive keeps the simulated clients sending requests for the duration d. Without it the clients go idle,
 	// which lets the simulation fast-forward its virtual clock.
 	keepLoadActive func(d time.Duration)
@@ -290,17 +287,6 @@ func (b *faultInjector) retryDuringElection(ctx context.Context, do func() error
 		}
 		b.clients.Wait(ctx, 100*time.Millisecond)
 	}
-}
-
-// GuaranteeHolds implements runner.Observer.
-func (b *faultInjector) GuaranteeHolds(_ context.Context, guarantee int) (bool, any, error) {
-	holds, evidence := b.checkGuarantee(guarantee)
-	return holds, evidence, nil
-}
-
-// CallStats implements runner.Observer.
-func (b *faultInjector) CallStats(of string, in calls.Window) calls.Stats {
-	return b.calls.StatsIn(of, in, b.recorder.InFlight()...)
 }
 
 // EndAllFaults implements runner.Cluster. It also restarts killed members and resumes paused ones.

@@ -7,17 +7,18 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/posternhq/postern/chaos"
-	"github.com/posternhq/postern/chaos/check"
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/history"
-	"github.com/posternhq/postern/chaos/measure"
+	"github.com/posternhq/postern/chaos/load"
 	"github.com/posternhq/postern/chaos/runner"
 	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/sched"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
 // Config configures a run. Only the experiment is required.
@@ -43,6 +44,10 @@ type Config struct {
 // DefaultRate is the default number of operations per second that each simulated client starts. A low rate
 // is enough, because a simulation has no real connections to keep busy.
 const DefaultRate = 2
+
+// mix makes up for the low rate with fewer registers and fewer ticks between changes. It keeps the state small, so that the
+// cost of a run stays proportional to its length.
+var mix = load.Mix{Registers: 6, DeployTicks: 5, AssociateTicks: 5, SamplesPerTick: 5, Retained: 10, IsStaggered: true}
 
 // Result is the result of a simulated run.
 type Result struct {
@@ -105,45 +110,56 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	l := newCluster(w, layout.Nodes, layout.Edges, max(cfg.DNS, 1))
 	l.maxStaleness = layout.MaxStaleness
 	defer l.shutdown()
-	judges := check.New(chaos.Bounds)
+	observer := chaos.NewObserver()
+	rests := &restSchedule{cluster: l, checkers: observer.Checkers, resumed: make(chan struct{})}
 	l.recorder = &recorder{world: w, logs: cfg.Log}
-	measures := &measure.Set{Epoch: epoch}
-	l.recorder.Recorder = history.New(cfg.History, l.recorder.now, func(l history.Line) {
-		judges.Add(l)
-		measures.Add(l)
+	l.recorder.Recorder = history.New(cfg.History, l.recorder.now, func(line history.Line) {
+		observer.Add(line)
+		rests.add(line)
 	})
-	clients := &load{
-		cluster:  l,
-		checkers: judges,
-		p:        l.clients,
-		rate:     cfg.Rate,
-		settings: chaos.LayoutOf(layout).Settings,
-		resumed:  make(chan struct{}),
-		deployed: map[string][]string{},
-		hashers:  map[string]*stateHasher{},
-	}
-	for _, name := range l.nodes {
-		clients.hashers[name] = &stateHasher{}
-	}
-	b := &faultInjector{cluster: l, calls: &measures.Calls, keepLoadActive: clients.keepActive, down: map[string]bool{},
-		checkGuarantee: func(g int) (bool, any) {
-			v := judges.Verdict(g)
-			return v.Result != check.Violated, v
-		}}
+	observer.Attach(l.recorder.Recorder)
+	b := &faultInjector{cluster: l, keepLoadActive: rests.keepActive, down: map[string]bool{}}
 	l.mustStayDown = func(m *member) bool {
 		return b.down[m.name] || slices.ContainsFunc(slices.Collect(maps.Values(l.activeFaults)), func(h *activeFault) bool {
 			return h.fault.Effect == fault.Kill && slices.Contains(h.fault.On, m.name)
 		})
 	}
-	w.isIdle = func() bool {
-		return len(b.activeFaults) == 0 && len(b.down) == 0 && clients.isIdle() && clients.inFlight == 0 && clients.settled
+	rests.hasFaults = func() bool { return len(b.activeFaults) > 0 || len(b.down) > 0 }
+	w.isIdle = rests.isSettled
+	link := &transport{cluster: l, rests: rests, hashers: map[string]*stateHasher{}}
+	session := chaos.Session{
+		Observer: observer,
+		Steps: runner.Config{
+			Experiment: cfg.Experiment,
+			Variables:  cfg.Variables,
+			Cluster:    b,
+			Observer:   observer,
+			Watch:      cfg.Watch,
+			Sched:      stepScheduler{l.clients, rests},
+		},
+		Load: load.Config{
+			Members:   sync.OnceValue(link.loadMembers),
+			Transport: link,
+			Mix:       mix,
+			Sched:     l.clients,
+			Rest:      rests.wait,
+			Rate:      cfg.Rate,
+			Seed:      cfg.Seed,
+		},
+		BeforeSteps: func(*load.Load) { rests.keepActive(loadActiveTime) },
+		// The final checks have deadlines, so no time may be skipped until they are done.
+		AfterSteps: func() { rests.keepActive(time.Hour) },
 	}
 
 	var journal *runner.Journal
 	var failed error
 	over := false
 	l.clients.Go(func() {
-		journal, failed = runWithLoad(cfg, b, clients, measures)
+		rests.keepActive(loadActiveTime)
+		failed = l.boot(chaos.LayoutOf(layout).Settings)
+		if failed == nil {
+			journal, failed = session.Run(context.Background(), context.Background())
+		}
 		over = true
 	})
 	for n := 0; !over; n++ {
@@ -157,87 +173,30 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	if err := errors.Join(failed, l.recorder.Close()); err != nil {
 		return nil, err
 	}
-	result := chaos.JudgeRun(cfg.Experiment, journal, judges, cfg.Judged)
-	result.Summary = measures.Summary(journal.FaultSteps())
+	result := chaos.JudgeRun(cfg.Experiment, journal, observer.Checkers, cfg.Judged)
+	result.Summary = observer.Measures.Summary(journal.FaultSteps())
 	return &Result{Result: *result, Lasted: w.now(), Skipped: w.skipped}, nil
 }
 
-const (
-	// prepareTimeout is how long the cluster may take to start, and its clients to prepare.
-	prepareTimeout = time.Minute
-	// warmUp is how long the load runs before the first activity.
-	warmUp = time.Second
-)
+// prepareTimeout is how long the cluster may take to start, and its clients to prepare.
+const prepareTimeout = time.Minute
 
-// runWithLoad starts the simulated cluster and its load, executes the experiment, and records the final state. It
-// follows the same steps as chaos.Run.
-func runWithLoad(cfg Config, b *faultInjector, clients *load, measures *measure.Set) (*runner.Journal, error) {
-	for _, m := range b.members {
-		if err := b.start(m); err != nil {
-			return nil, err
+// boot starts all members, waits for a leader, and applies the settings.
+func (l *cluster) boot(settings *adminv1.Settings) error {
+	for _, m := range l.members {
+		if err := l.start(m); err != nil {
+			return err
 		}
 	}
-	ctx, stop := context.WithCancel(context.Background())
-	defer stop()
-	starting, cancel := sched.WithTimeout(ctx, b.clients, prepareTimeout, nil)
+	ctx, cancel := sched.WithTimeout(context.Background(), l.clients, prepareTimeout, nil)
 	defer cancel()
-	for b.leaderName() == "" {
-		if b.clients.Wait(starting, 10*time.Millisecond) == sched.Ended {
-			return nil, errors.New("the cluster elects no leader")
+	for l.leaderName() == "" {
+		if l.clients.Wait(ctx, 10*time.Millisecond) == sched.Ended {
+			return errors.New("the cluster elects no leader")
 		}
 	}
-	if err := clients.createResources(starting); err != nil {
-		return nil, fmt.Errorf("prepare the load: %w", err)
-	}
-	b.recorder.addEvent(history.Line{Kind: history.Voters, Members: b.nodes})
-	clients.keepActive(loadActiveTime)
-	working := clients.startClients(ctx, cfg.Seed)
-	b.clients.Wait(ctx, warmUp)
-	journal, err := runner.Execute(ctx, runner.Config{
-		Experiment: cfg.Experiment,
-		Variables:  cfg.Variables,
-		Cluster:    b,
-		Observer:   b,
-		Measures:   measures,
-		HasLoad:    true,
-		Watch:      cfg.Watch,
-		Sched:      stepScheduler{b.clients, clients},
-	})
-	clients.keepActive(loadActiveTime)
-	if err == nil {
-		chaos.AwaitProgress(ctx, b.clients, clients.checkers)
-		chaos.AwaitPeriodAfter(ctx, b.clients, measures, journal)
-	}
-	stop()
-	working.Wait()
-	if err != nil {
-		return nil, err
-	}
-	places := allPlaceKinds
-	if chaos.DelaysDNSChanges(cfg.Experiment) || clients.lifetime.TooSlowToAwait() {
-		places = edgesOnlyKinds
-	}
-	clients.recordConvergence(context.Background(), 2*chaos.Bounds.Converges, places)
-	node := clients.byName[clients.nodes[0]]
-	for _, key := range clients.registers {
-		clients.readRegister(context.Background(), &client{name: history.Settle, target: node}, key)
-	}
-	return journal, clients.recordAndDeleteCreated(context.Background(), node)
-}
-
-// stepScheduler is the scheduler on which the experiment's steps run. The simulated clients go idle during a long
-// pause between steps. stepScheduler wakes them shortly before the pause ends, so that the next step runs against
-// a cluster under load.
-type stepScheduler struct {
-	*process
-	clients *load
-}
-
-// Wait implements sched.Scheduler.
-func (s stepScheduler) Wait(ctx context.Context, d time.Duration, on ...<-chan struct{}) int {
-	if d > loadActiveTime {
-		early := s.scheduleAfter(d-wakeMargin, func() { s.clients.keepActive(loadActiveTime) })
-		defer func() { early.do = nil }()
-	}
-	return s.process.Wait(ctx, d, on...)
+	l.recorder.addEvent(history.Line{Kind: history.Voters, Members: l.nodes})
+	admin := adminv1.NewAdminClient(grpcChannel{l, l.clients, l.nodes[0]})
+	_, err := admin.UpdateSettings(ctx, &adminv1.UpdateSettingsRequest{Settings: settings})
+	return err
 }

@@ -1,0 +1,130 @@
+package load
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"net/netip"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/chaos/traffic"
+	"github.com/posternhq/postern/internal/channel"
+	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/watchdog"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+)
+
+// Sockets is the Transport to a cluster of real processes.
+type Sockets struct {
+	Record  *history.Recorder
+	Members func() []Member
+	Roots   *x509.CertPool
+	// EdgePort is the port on which edges listen at the addresses that they share.
+	EdgePort int
+	// Shared is true if the cluster may have other users. Their writes are then recorded too.
+	Shared bool
+}
+
+var nodeConnections = &http.Transport{MaxIdleConnsPerHost: maxInFlight, IdleConnTimeout: 10 * time.Second}
+
+// RoundTrip implements Transport.
+func (*Sockets) RoundTrip(r *http.Request) (*http.Response, error) {
+	return nodeConnections.RoundTrip(r)
+}
+
+// Close closes the idle connections to nodes.
+func (*Sockets) Close() { nodeConnections.CloseIdleConnections() }
+
+// Dial implements Transport. The audit log attributes the connection's writes to the load.
+func (s *Sockets) Dial(node Member) (Conn, error) {
+	return channel.ToCluster("passthrough:///"+node.API, insecure.NewCredentials(), grpc.WithUserAgent(UserAgent(s.Record)))
+}
+
+// Guard implements Transport.
+func (*Sockets) Guard(ctx context.Context, node Member, limit time.Duration, step func(context.Context) error) error {
+	return watchdog.Guard(ctx, node.API, limit, step)
+}
+
+// Get implements Transport.
+func (s *Sockets) Get(ctx context.Context, r EdgeRequest) (*http.Response, []byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+r.Host+"/live", nil)
+	if err != nil {
+		return nil, nil, err
+	}
+	// The agent keeps the edges from reporting this request as one of the user's.
+	req.Header.Set("User-Agent", UserAgent(s.Record))
+	maps.Copy(req.Header, r.Header)
+	dial := func(ctx context.Context, network, _ string) (net.Conn, error) {
+		if r.Edge != "" {
+			return new(net.Dialer).DialContext(ctx, network, r.Edge)
+		}
+		return netx.Host().Dial(ctx, network, netip.AddrPortFrom(r.To, uint16(s.EdgePort)).String(), netx.From(r.From))
+	}
+	// Use a new connection for each request, so that failures of new connections show immediately.
+	client := http.Client{Transport: &http.Transport{
+		TLSClientConfig: &tls.Config{RootCAs: s.Roots, ServerName: r.Host}, DialContext: dial, DisableKeepAlives: true,
+	}}
+	resp, err := client.Do(req)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	return resp, body, err
+}
+
+// Resolve implements Transport.
+func (*Sockets) Resolve(ctx context.Context, address, name string) history.Line {
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		return netx.Host().Dial(ctx, network, address)
+	}
+	return traffic.NameServer{ID: address, Address: address, Dial: dial}.Resolve(ctx, name)
+}
+
+// ResolveInVPC implements Transport.
+func (s *Sockets) ResolveInVPC(ctx context.Context, client *adminv1.EnsureClientResponse, name string) (results []history.Line) {
+	for _, port := range client.GetDnsPorts() {
+		results = append(results, s.Resolve(ctx, net.JoinHostPort(client.GetResolver(), fmt.Sprint(port)), name))
+	}
+	return results
+}
+
+// Wait implements Transport.
+func (s *Sockets) Wait(ctx context.Context, node Member, kinds []string) (uint64, error) {
+	conn, err := s.Dial(node)
+	if err != nil {
+		return 0, err
+	}
+	defer conn.Close()
+	stream, err := adminv1.NewAdminClient(conn).Wait(ctx, &adminv1.WaitRequest{Kinds: kinds})
+	if err != nil {
+		return 0, err
+	}
+	var blocking []string
+	for {
+		answer, err := stream.Recv()
+		if err != nil && len(blocking) > 0 {
+			return 0, fmt.Errorf("%s: %w", strings.Join(blocking, ", "), err)
+		}
+		if err != nil {
+			return 0, err
+		}
+		blocking = blocking[:0]
+		for _, p := range answer.GetBlocking() {
+			blocking = append(blocking, fmt.Sprintf("%s has version %d, not %d", p.GetId(), p.GetVersion(), answer.GetIndex()))
+		}
+		if answer.GetReached() {
+			return answer.GetIndex(), nil
+		}
+	}
+}

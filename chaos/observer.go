@@ -1,0 +1,46 @@
+package chaos
+
+import (
+	"context"
+
+	"github.com/posternhq/postern/chaos/calls"
+	"github.com/posternhq/postern/chaos/check"
+	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/chaos/measure"
+)
+
+// Observer checks and measures the history of a run while it is written. It implements runner.Observer.
+type Observer struct {
+	Checkers *check.Checkers
+	Measures *measure.Set
+	recorder *history.Recorder
+}
+
+// NewObserver returns the Observer of an empty history.
+func NewObserver() *Observer { return &Observer{Checkers: check.New(Bounds), Measures: &measure.Set{}} }
+
+// Attach sets the recorder that passes its lines to Add.
+func (o *Observer) Attach(recorder *history.Recorder) {
+	o.recorder = recorder
+	o.Measures.Epoch = recorder.Epoch()
+}
+
+// Add processes the next line of the history.
+func (o *Observer) Add(l history.Line) {
+	// The guarantees concern only the built-in load, whose correct responses are known.
+	if l.Kind != history.UserRequest && l.Kind != history.Unseen && l.Kind != history.PathChange {
+		o.Checkers.Add(l)
+	}
+	o.Measures.Add(l)
+}
+
+// CallStats implements runner.Observer.
+func (o *Observer) CallStats(of string, in calls.Window) calls.Stats {
+	return o.Measures.Calls.StatsIn(of, in, o.recorder.InFlight()...)
+}
+
+// GuaranteeHolds implements runner.Observer.
+func (o *Observer) GuaranteeHolds(_ context.Context, guarantee int) (bool, any, error) {
+	v := o.Checkers.Verdict(guarantee)
+	return v.Result != check.Violated, v, nil
+}
