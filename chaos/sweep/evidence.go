@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/evidence"
 	"github.com/posternhq/postern/internal/fault"
-	"github.com/posternhq/postern/internal/pattern"
 )
 
 // evidenceOf returns the verdict on all rows.
@@ -26,7 +26,7 @@ func evidenceOf(rows []Row, only []fault.Kind, bound time.Duration) evidence.Res
 	switch {
 	case len(names[NotSurvived]) > 0:
 		survives.Fail("The application does not survive %d of %d failures. If that is intended, add --accept %s",
-			len(names[NotSurvived]), tried, quoteForShell(strings.Join(names[NotSurvived], ",")))
+			len(names[NotSurvived]), tried, wording.ShellWord(strings.Join(names[NotSurvived], ",")))
 	case len(names[Inconclusive]) > 0:
 		survives.Miss("There is no result for %d of %d failures.", len(names[Inconclusive]), tried)
 	case tried == 0:
@@ -57,13 +57,4 @@ func evidenceOf(rows []Row, only []fault.Kind, bound time.Duration) evidence.Res
 	}
 	result.AddLimit("Several failures at once, partial failures, and the return after a failure.")
 	return result
-}
-
-var plainWord = pattern.Lazy(`^[\w:,./@%+=-]+$`)
-
-func quoteForShell(word string) string {
-	if plainWord().MatchString(word) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/runner"
 	"github.com/posternhq/postern/chaos/usertraffic"
+	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/evidence"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/requestclass"
@@ -27,7 +28,7 @@ func addTrafficDoubts(result *evidence.Result, j *runner.Journal, seen *usertraf
 	if failed := untoleratedErrors(j, seen, judged); failed > 0 {
 		result.AddDoubt("failed-requests", "%d of your %s failed, and no probe tolerates that. "+
 			"Add a probe such as {type: probe, name: errors, tolerance: [0, 5], provider: {type: postern, errors: own}}.",
-			failed, pluralize(seen.Requests, "request"))
+			failed, wording.Counted(seen.Requests, "request"))
 	}
 	if stall := describeStall(j, seen, judged); stall != "" {
 		result.AddDoubt("unseen-requests", "%s. Accept this doubt only if a probe checks what your client experienced.", stall)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/runner"
+	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/evidence"
 )
 
@@ -22,7 +23,7 @@ func evidenceOf(e *experiment.Experiment, j *runner.Journal, findings []Finding,
 	var traffic *evidence.Requirement
 	if judged.covered {
 		traffic = result.Require(trafficRequirement)
-		traffic.Observe("The edges reported %s of your clients.", pluralize(cfg.Traffic.Requests, "request"))
+		traffic.Observe("The edges reported %s of your clients.", wording.Counted(cfg.Traffic.Requests, "request"))
 	}
 	exposed := &evidence.Requirement{Text: faultExposureRequirementText(j, findings)}
 	var unexercised []string

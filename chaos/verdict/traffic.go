@@ -9,6 +9,7 @@ import (
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/runner"
 	"github.com/posternhq/postern/chaos/usertraffic"
+	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/evidence"
 )
 
@@ -373,15 +374,15 @@ func noteTrafficCoverageLimits(result *evidence.Result, e *experiment.Experiment
 		}
 	case len(trafficProbes(j)) == 0:
 		result.AddLimit("No `errors` or `latency` probe judged your requests. The edges reported %s, and %s.",
-			pluralize(seen.Requests, "request"), pluralize(seen.Errors, "error"))
+			wording.Counted(seen.Requests, "request"), wording.Counted(seen.Errors, "error"))
 	case !slices.ContainsFunc(trafficProbes(j), func(r *runner.Run) bool { return r.PosternProvider().Quantile == 0 }):
 		result.AddLimit("No `errors` probe judged your requests, and a fast error passes a `latency` probe. The edges reported %s.",
-			pluralize(seen.Errors, "error"))
+			wording.Counted(seen.Errors, "error"))
 	}
 	result.AddLimit("Your requests count only if they reach an API at an edge. " +
 		"Errors of DNS, connections and TLS, and your calls of AWS operations, do not count.")
 	if seen.Redirects > 0 {
-		result.Exclude("Redirects count as successes, wherever they lead. The edges reported %s.", pluralize(seen.Redirects, "redirect"))
+		result.Exclude("Redirects count as successes, wherever they lead. The edges reported %s.", wording.Counted(seen.Redirects, "redirect"))
 	}
 	if seen.Requests == 0 && !expectsUserRequests(e, j) {
 		return

@@ -18,6 +18,7 @@ import (
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/runner"
 	"github.com/posternhq/postern/chaos/usertraffic"
+	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/evidence"
 )
 
@@ -153,7 +154,7 @@ func ComputeOutcome(e *experiment.Experiment, j *runner.Journal, guarantees []ch
 			cfg.Warnings,
 			fmt.Sprintf(
 				"%d of the %s could not be injected, for example because another fault had killed or paused their target. The steps give the reasons.",
-				left, pluralize(len(j.Run), "drawn fault")),
+				left, wording.Counted(len(j.Run), "drawn fault")),
 		)
 	}
 	complete := !cfg.Running && j.Status != runner.Interrupted && (!j.Deviated || !e.Runtime.FailFast)
@@ -356,10 +357,10 @@ func summarizeFindings(all []Finding, result evidence.Result) Outcome {
 		}
 	}
 	if held := count[Held]; held > 0 {
-		said = append(said, pluralize(held, "guarantee")+" held.")
+		said = append(said, wording.Counted(held, "guarantee")+" held.")
 	}
 	if n := count[NotExercised]; n > 0 && out.Headline == NothingTested {
-		said = append(said, "No fault exercised "+pluralize(n, "guarantee")+".")
+		said = append(said, "No fault exercised "+wording.Counted(n, "guarantee")+".")
 	}
 	if len(said) == 0 {
 		said = []string{"This run checked nothing: it has no hypothesis and no load."}
@@ -423,10 +424,3 @@ func (f Finding) String() string {
 }
 
 func capitalize(words string) string { return strings.ToUpper(words[:1]) + words[1:] }
-
-func pluralize(n int, thing string) string {
-	if n == 1 {
-		return "1 " + thing
-	}
-	return fmt.Sprintf("%d %ss", n, thing)
-}

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/controlplane/apierr"
-	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/internal/aws/partition"
+	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/requestclass"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
@@ -169,13 +169,13 @@ func (v *visit) stop(from, host string) string {
 
 // curl returns the command that makes a call from a VPC.
 func curl(from string, request *http.Request, body string) string {
-	words := []string{"postern vpc exec", access.ShellWord(from), "-- curl -i -X", request.Method}
+	words := []string{"postern vpc exec", wording.ShellWord(from), "-- curl -i -X", request.Method}
 	if request.Method == http.MethodHead {
-		words = []string{"postern vpc exec", access.ShellWord(from), "-- curl -I"}
+		words = []string{"postern vpc exec", wording.ShellWord(from), "-- curl -I"}
 	}
 	for _, name := range slices.Sorted(maps.Keys(request.Header)) {
 		for _, value := range request.Header[name] {
-			words = append(words, "-H", access.ShellWord(name+": "+value))
+			words = append(words, "-H", wording.ShellWord(name+": "+value))
 		}
 	}
 	if body != "" {
@@ -183,9 +183,9 @@ func curl(from string, request *http.Request, body string) string {
 			// Remove the form Content-Type that curl would add by default.
 			words = append(words, "-H Content-Type:")
 		}
-		words = append(words, "--data-raw", access.ShellWord(body))
+		words = append(words, "--data-raw", wording.ShellWord(body))
 	}
-	return strings.Join(append(words, access.ShellWord(request.URL.String())), " ")
+	return strings.Join(append(words, wording.ShellWord(request.URL.String())), " ")
 }
 
 // send sends a request through the HTTP proxy into VPCs. If an edge refused the request, send returns the

@@ -11,6 +11,7 @@ import (
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/internal/display/condition"
 	"github.com/posternhq/postern/internal/display/progress"
+	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/fault"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
@@ -200,9 +201,9 @@ func (o overview) Examined() string {
 		}
 	}
 	text := fmt.Sprintf("Examined the reports of %s, %s and %s, without sending a request.",
-		plural(count[fault.Node], "node"),
-		plural(count[fault.Edge], "edge"),
-		plural(count[fault.DNSServer], "DNS server"))
+		wording.Counted(count[fault.Node], "node"),
+		wording.Counted(count[fault.Edge], "edge"),
+		wording.Counted(count[fault.DNSServer], "DNS server"))
 	if len(silent) > 0 {
 		text += " There is no report from " + progress.Names(silent, 6) + "."
 	}

@@ -8,8 +8,8 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/controlplane/envelope"
+	"github.com/posternhq/postern/internal/display/wording"
 )
 
 // commands returns the commands of the AWS CLI that make the same calls as a form.
@@ -34,7 +34,7 @@ func commands(values url.Values, as user) (string, error) {
 // are several.
 func (c call) text(as user) (string, error) {
 	// Always give the endpoint URL, because a terminal with real AWS credentials would otherwise call AWS.
-	location := " --endpoint-url " + access.ShellWord(as.Site) + " --region " + access.ShellWord(as.Region)
+	location := " --endpoint-url " + wording.ShellWord(as.Site) + " --region " + wording.ShellWord(as.Region)
 	words := []string{"aws " + c.service + " " + c.command + location}
 	if as.ARN == "" && as.Account != envelope.DefaultAccount {
 		// Without authentication, the access key ID selects the account.
@@ -54,11 +54,11 @@ func (c call) text(as user) (string, error) {
 				flag = "--no-" + flag[2:]
 			}
 		case string:
-			flag += " " + access.ShellWord(value)
+			flag += " " + wording.ShellWord(value)
 		case []any:
 			if texts, ok := textsOf(value); ok {
 				for _, text := range texts {
-					flag += " " + access.ShellWord(text)
+					flag += " " + wording.ShellWord(text)
 				}
 				break
 			}
@@ -66,13 +66,13 @@ func (c call) text(as user) (string, error) {
 			if err != nil {
 				return "", err
 			}
-			flag += " " + access.ShellWord(text)
+			flag += " " + wording.ShellWord(text)
 		default:
 			text, err := compact(value)
 			if err != nil {
 				return "", err
 			}
-			flag += " " + access.ShellWord(text)
+			flag += " " + wording.ShellWord(text)
 		}
 		words = append(words, flag)
 	}

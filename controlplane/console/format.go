@@ -2,7 +2,10 @@ package console
 
 import (
 	"fmt"
+	"strconv"
 	"time"
+
+	"github.com/posternhq/postern/internal/display/wording"
 )
 
 // ago says how long ago an instant was, such as "5 min ago".
@@ -21,14 +24,6 @@ func ago(unixNano int64) string {
 	}
 }
 
-// plural returns a count with its noun, such as "1 edge" or "2 edges". n is an integer of any type.
-func plural(n any, noun string) string {
-	if fmt.Sprint(n) != "1" {
-		noun += "s"
-	}
-	return fmt.Sprint(n, " ", noun)
-}
-
 // dateCell returns a cell for a timestamp of an AWS service. Its text sorts in the order of time.
 func dateCell(timestamp string) cell {
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05.999-0700"} {
@@ -38,4 +33,10 @@ func dateCell(timestamp string) cell {
 		}
 	}
 	return cell{Text: timestamp, Class: "time"}
+}
+
+// countedInTemplate is wording.Counted for templates, which pass integers of any type.
+func countedInTemplate(n any, noun string) (string, error) {
+	count, err := strconv.Atoi(fmt.Sprint(n))
+	return wording.Counted(count, noun), err
 }

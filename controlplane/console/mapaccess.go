@@ -11,6 +11,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/internal/display/progress"
+	"github.com/posternhq/postern/internal/display/wording"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
@@ -145,7 +146,7 @@ func (v *visit) accessTable() error {
 	page.Omitted = checked.GetScope()
 	if len(blocked) > 0 {
 		page.Omitted = append(page.Omitted, fmt.Sprintf("%s of other regions or accounts that can call none of these APIs: %s.",
-			plural(len(blocked), "VPC"), progress.Names(blocked, accessVPCs)))
+			wording.Counted(len(blocked), "VPC"), progress.Names(blocked, accessVPCs)))
 	}
 	page.addCells(checked.GetApis())
 	return v.show("mapaccess", frame{
@@ -228,7 +229,7 @@ func (r *accessRow) fill(api *adminv1.CheckedApi, callers []accessColumn) {
 	for _, stage := range api.GetStages() {
 		methods = appendDistinct(methods, stage.GetMethods()...)
 	}
-	r.Coverage = plural(len(methods), "method") + " in " + plural(len(api.GetStages()), "stage")
+	r.Coverage = wording.Counted(len(methods), "method") + " in " + wording.Counted(len(api.GetStages()), "stage")
 	for _, network := range api.GetNetworks() {
 		i := slices.IndexFunc(callers, func(c accessColumn) bool { return c.ID == network.GetNetwork() })
 		if i < 0 {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/internal/display/progress"
+	"github.com/posternhq/postern/internal/display/wording"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
@@ -107,7 +108,7 @@ func newTrafficChart(intervals []*edgev1.TrafficInterval, now time.Time) traffic
 func newTrafficBar(in *edgev1.TrafficInterval, top float64) trafficBar {
 	bar := trafficBar{Title: fmt.Sprintf("%s UTC: %s, %d refused, %d failed",
 		time.Unix(in.GetStartUnix(), 0).UTC().Format(time.TimeOnly),
-		plural(int(in.GetRequests()), "request"), in.GetDenied(), in.GetFailed())}
+		wording.Counted(int(in.GetRequests()), "request"), in.GetDenied(), in.GetFailed())}
 	y := float64(barsHeight)
 	stack := func(class string, requests uint64) {
 		if requests > 0 {

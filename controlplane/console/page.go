@@ -225,7 +225,7 @@ var templates = sync.OnceValue(func() map[string]*template.Template {
 		},
 		"moment":   moment,
 		"ago":      ago,
-		"plural":   plural,
+		"plural":   countedInTemplate,
 		"isolated": func(name string) string { return inSentence(name, "") },
 		"kinds":    kindsOf,
 		"join":     func(list []string) string { return strings.Join(list, ", ") },

@@ -10,6 +10,7 @@ import (
 
 	"github.com/posternhq/postern/internal/display/chart"
 	"github.com/posternhq/postern/internal/display/progress"
+	"github.com/posternhq/postern/internal/display/wording"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -65,7 +66,7 @@ func (j *journey) edgePanel(now time.Time) chart.Panel {
 	}
 	p.Subtitle = ofAll(behind, len(j.Edges), "edge")
 	if others := len(j.Edges) - behind; behind > 0 && others > 0 {
-		p.Windows = append(p.Windows, chart.Window{Label: plural(others, "other edge"), Note: "caught up, time not recorded"})
+		p.Windows = append(p.Windows, chart.Window{Label: wording.Counted(others, "other edge"), Note: "caught up, time not recorded"})
 	}
 	return p
 }
@@ -132,11 +133,11 @@ func (j *journey) unrecorded(change *adminv1.DnsChangeStatus) (rows []chart.Wind
 		}
 	}
 	if caughtUp > 0 {
-		label := plural(caughtUp, "resolver cache") + ", caught up"
+		label := wording.Counted(caughtUp, "resolver cache") + ", caught up"
 		rows = append(rows, chart.Window{Label: label, Note: "unknown: up to a TTL longer"})
 	}
 	if len(j.Unasked) > 0 {
-		rows = append(rows, chart.Window{Label: plural(len(j.Unasked), "DNS server"), Note: "unknown: no response"})
+		rows = append(rows, chart.Window{Label: wording.Counted(len(j.Unasked), "DNS server"), Note: "unknown: no response"})
 	}
 	return rows
 }

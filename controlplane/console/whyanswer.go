@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/apierr"
-	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/internal/aws/partition"
 	"github.com/posternhq/postern/internal/display/dnswords"
+	"github.com/posternhq/postern/internal/display/wording"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
@@ -193,23 +193,23 @@ func (noAnswer) Unchecked(path *adminv1.ConnectionPath) bool {
 func (n noAnswer) Commands() string {
 	var lines []string
 	if n.Host != "" {
-		line := "postern dns explain " + access.ShellWord(n.Host)
+		line := "postern dns explain " + wording.ShellWord(n.Host)
 		switch n.From {
 		case fromInternet:
 			line += " --at public"
 		case fromEverywhere:
 		default:
-			line += " --at " + access.ShellWord(n.From)
+			line += " --at " + wording.ShellWord(n.From)
 		}
 		lines = append(lines, line)
 	}
 	if n.From != fromInternet && n.From != fromEverywhere {
-		line := "postern vpc why " + access.ShellWord(n.From) + " " + access.ShellWord(cmp.Or(n.Target, n.Name))
+		line := "postern vpc why " + wording.ShellWord(n.From) + " " + wording.ShellWord(cmp.Or(n.Target, n.Name))
 		if n.Subnet != "" {
-			line += " --subnet " + access.ShellWord(n.Subnet)
+			line += " --subnet " + wording.ShellWord(n.Subnet)
 		}
 		if n.Group != "" {
-			line += " --security-group " + access.ShellWord(n.Group)
+			line += " --security-group " + wording.ShellWord(n.Group)
 		}
 		lines = append(lines, line)
 	}

@@ -3,6 +3,8 @@ package policy
 import (
 	"slices"
 	"strings"
+
+	"github.com/posternhq/postern/dataplane/policy/lookalike"
 )
 
 // serviceActions are the actions of a service that Postern implements.
@@ -169,7 +171,7 @@ var longServices = func() (names []string) {
 func mostSimilar(misspelt string, names []string) string {
 	best, bestCost := "", maxTypos+1
 	for _, name := range names {
-		if cost := editDistance(strings.ToLower(misspelt), strings.ToLower(name)); cost < bestCost {
+		if cost := lookalike.EditDistance(strings.ToLower(misspelt), strings.ToLower(name)); cost < bestCost {
 			best, bestCost = name, cost
 		}
 	}

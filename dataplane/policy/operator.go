@@ -1,6 +1,10 @@
 package policy
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/posternhq/postern/dataplane/policy/lookalike"
+)
 
 // operandType is the type of value that a condition operator compares.
 type operandType uint8
@@ -132,7 +136,7 @@ func suggestOperator(name string) string {
 	name, suffix := strings.CutSuffix(name, "IfExists")
 	best, bestCost := "", 3
 	for known := range operators {
-		cost := editDistance(strings.ToLower(name), strings.ToLower(known))
+		cost := lookalike.EditDistance(strings.ToLower(name), strings.ToLower(known))
 		if cost < bestCost || cost == bestCost && best != "" && known < best {
 			best, bestCost = known, cost
 		}
@@ -144,29 +148,4 @@ func suggestOperator(name string) string {
 		best += "IfExists"
 	}
 	return prefix + best
-}
-
-// editDistance returns the Levenshtein distance. For long names it returns a
-// large number instead.
-func editDistance(a, b string) int {
-	if len(a) > 64 {
-		return len(a)
-	}
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			cost := diagonal
-			if a[i] != b[j] {
-				cost++
-			}
-			diagonal = row[j+1]
-			row[j+1] = min(cost, row[j]+1, row[j+1]+1)
-		}
-	}
-	return row[len(b)]
 }

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/posternhq/postern/dataplane/policy/lookalike"
 )
 
 // This file finds misspelt condition keys in queries.
@@ -101,7 +103,7 @@ func closestKey(name string, candidates []string) string {
 	bestCost := maxTypos + 1
 	for _, candidate := range candidates {
 		other, global := strings.CutPrefix(strings.ToLower(candidate), "aws:")
-		if cost := editDistance(bare, other); global && cost < bestCost {
+		if cost := lookalike.EditDistance(bare, other); global && cost < bestCost {
 			best = candidate
 			bestCost = cost
 		}
@@ -111,7 +113,7 @@ func closestKey(name string, candidates []string) string {
 
 // isLikelyTypoOf reports whether a name may be a mistake for the tested name. Both are in lower case.
 func isLikelyTypoOf(name, tested string) bool {
-	if editDistance(name, tested) <= maxTypos {
+	if lookalike.EditDistance(name, tested) <= maxTypos {
 		return true
 	}
 	prefix, bare, _ := strings.Cut(name, ":")

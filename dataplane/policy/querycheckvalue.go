@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/posternhq/postern/dataplane/policy/lookalike"
 )
 
 // This file finds malformed values, actions, resources and principals in queries.
@@ -130,7 +132,7 @@ func (k *queryCheck) checkID(key Key, v string) {
 		return
 	}
 	for _, id := range k.ids {
-		if wellFormedID(id) && (editDistance(v, id) <= maxTypos || strings.HasPrefix(v, id) || isTruncatedID(v, id)) {
+		if wellFormedID(id) && (lookalike.EditDistance(v, id) <= maxTypos || strings.HasPrefix(v, id) || isTruncatedID(v, id)) {
 			k.report("%s: %q does not have 8 or 17 hexadecimal digits; did you mean %s?", key, v, id)
 			return
 		}

@@ -481,7 +481,7 @@ func (v *validator) checkSurroundingSpace(path string, b *operatorBlock, kv *key
 func suggestKey(name string) string {
 	best, bestCost := "", 3
 	for _, known := range keyNames {
-		cost := editDistance(name, strings.ToLower(known))
+		cost := lookalike.EditDistance(name, strings.ToLower(known))
 		if cost < bestCost || cost == bestCost && best != "" && len(known) == len(name) {
 			best, bestCost = known, cost
 		}

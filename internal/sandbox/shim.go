@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/file/lockfile"
 )
 
@@ -70,7 +71,7 @@ func (s *Sandbox) installShims() error {
 func launch(command ...string) string {
 	line := "exec"
 	for _, word := range command {
-		line += " '" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+		line += " " + wording.ShellWord(word)
 	}
 	return line + ` "$@"`
 }

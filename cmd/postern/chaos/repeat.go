@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/chaos"
+	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/evidence"
 	"github.com/posternhq/postern/internal/file/document"
 )
@@ -23,17 +24,11 @@ type flags []string
 
 const flagsFile = "flags.json"
 
-// special contains the characters that must be quoted for a shell.
-const special = " \t\n'\"`\\$!*?[]{}()<>|&;#~^"
-
 // String quotes the flags for a shell. Each has a space before it.
 func (f flags) String() string {
 	var b strings.Builder
 	for _, word := range f {
-		if word == "" || strings.ContainsAny(word, special) {
-			word = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-		}
-		b.WriteString(" " + word)
+		b.WriteString(" " + wording.ShellWord(word))
 	}
 	return b.String()
 }

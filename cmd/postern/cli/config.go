@@ -10,6 +10,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/posternhq/postern/dataplane/policy/lookalike"
 	"github.com/posternhq/postern/internal/file/document"
 	"github.com/posternhq/postern/internal/file/textfile"
 )
@@ -195,7 +196,7 @@ func didYouMean(wrong string, known []string) string {
 	plain := strings.ToLower(strings.NewReplacer("_", "-", ".", "-", " ", "").Replace(strings.TrimLeft(wrong, "-")))
 	best, least := "", 3
 	for _, name := range known {
-		if d := distance(plain, name); d < least {
+		if d := lookalike.EditDistance(plain, name); d < least {
 			best, least = name, d
 		}
 	}
@@ -212,25 +213,4 @@ func didYouMean(wrong string, known []string) string {
 		return ""
 	}
 	return fmt.Sprintf("; did you mean %s?", best)
-}
-
-// distance returns the edit distance between a and b.
-func distance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			cost := diagonal
-			if a[i] != b[j] {
-				cost++
-			}
-			diagonal = row[j+1]
-			row[j+1] = min(cost, row[j]+1, row[j+1]+1)
-		}
-	}
-	return row[len(b)]
 }

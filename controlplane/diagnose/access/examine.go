@@ -230,7 +230,7 @@ func (e *examination) narrowToRole(open opening, a *Attempt) (opening, error) {
 		return open, nil
 	}
 	// A trace signs by itself only if the method requires a signature.
-	if isSigned := strings.HasPrefix(a.Path.Reason.GetSubject(), "arn:"); !isSigned {
+	if a.hopAfter(a.Stage.API.ID, hopkind.Method).GetReason() != hopv1.Reason_REASON_REQUIRES_SIGNATURE {
 		request := a.Request
 		request.signer = e.client.role.arn
 		if signed, err := e.trace(a.Name, request); signed == nil || !signed.IsRefusedByPolicies() {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/dataplane/route/destination"
+	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/headerlines"
 	"github.com/posternhq/postern/internal/pattern"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -147,17 +148,9 @@ func Command(r *adminv1.ExplainConnectionRequest) string {
 		words = append(words, "--standby")
 	}
 	for i, word := range words {
-		words[i] = ShellWord(word)
+		words[i] = wording.ShellWord(word)
 	}
 	return strings.Join(words, " ")
-}
-
-// ShellWord quotes s as a single word for a POSIX shell.
-func ShellWord(s string) string {
-	if s != "" && strings.Trim(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./:,=@") == "" {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
 
 // Parameters returns the parameters in the method's path, with their braces.

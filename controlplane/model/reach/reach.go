@@ -122,12 +122,6 @@ func FromOutside(v *state.View, source netip.Addr, to Interface, port int32) []H
 	return Topology(v).Connect(topology.End{Address: source}, to.End(v), port)
 }
 
-// FromAddress is like Path, for a source that is known only by its address in the destination's VPC.
-func FromAddress(v *state.View, source netip.Addr, to Interface, port int32) []Hop {
-	end := to.End(v)
-	return Topology(v).Connect(topology.Host(end.VPC, source), end, port)
-}
-
 func stops(hops []Hop) bool { return topology.Stops(hops) }
 
 // Network is like Path, but returns only the checks that do not depend on a port: routes, peering connections

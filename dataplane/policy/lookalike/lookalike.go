@@ -1,7 +1,7 @@
 // Package lookalike finds the characters that wikis, chats and word processors substitute for
 // ASCII: typographic quotes, dashes, and no-break or zero-width spaces. They are hard or impossible
 // to see, so an error about text that contains one must name it. It also finds the syntax that only
-// looks like JSON: trailing commas, comments and Markdown fences.
+// looks like JSON: trailing commas, comments and Markdown fences. EditDistance finds misspelt names.
 //
 // The package never replaces a character, because AWS does not either. It serves policies, YAML and
 // JSON documents, and the command line. It is located here because package policy imports nothing

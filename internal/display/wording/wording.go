@@ -50,3 +50,12 @@ func Statement(index int, sid string) string {
 	}
 	return fmt.Sprintf("statement %d", index)
 }
+
+// ShellWord quotes s as a single word for a POSIX shell, unless it needs no quotes.
+func ShellWord(s string) string {
+	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./:,=@%+"
+	if s != "" && strings.Trim(s, plain) == "" {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}
