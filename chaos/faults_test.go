@@ -18,6 +18,7 @@ import (
 	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/supervision"
 	"github.com/posternhq/postern/test/clusters"
 	"github.com/posternhq/postern/test/optional"
 	"github.com/posternhq/postern/test/poll"
@@ -186,7 +187,7 @@ func restartsAfterLapse(t *testing.T, cluster string) {
 	}
 	hasDeadNode := func() bool {
 		var status processes.Status
-		if err := supervisor.Call(t.Context(), http.MethodGet, "/status", nil, &status); err != nil {
+		if err := supervisor.ReadStatus(t.Context(), &status); err != nil {
 			t.Fatal(err)
 		}
 		return slices.ContainsFunc(status.Members, func(m processes.MemberStatus) bool { return m.State == processes.Ended })
@@ -205,7 +206,7 @@ func restartsAfterLapse(t *testing.T, cluster string) {
 		}
 		return hasDeadNode()
 	})
-	if err := supervisor.Call(t.Context(), http.MethodDelete, "/faults", processes.Unwanted{}, nil); err != nil {
+	if _, err := supervisor.ClearFaults(t.Context(), supervision.Unwanted{}); err != nil {
 		t.Fatal(err)
 	}
 	if err := l.EndAllFaults(t.Context()); err == nil || !strings.Contains(err.Error(), "disappeared early") {

@@ -281,7 +281,7 @@ func pidOf(t *testing.T, cluster, name string) string {
 			return false
 		}
 		var status processes.Status
-		if err := client.Call(t.Context(), http.MethodGet, "/status", nil, &status); err != nil {
+		if err := client.ReadStatus(t.Context(), &status); err != nil {
 			return false
 		}
 		for _, m := range status.Members {

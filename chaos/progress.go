@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"net/http"
 	"sync"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/posternhq/postern/chaos/runner"
 	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/deploy/processes"
+	"github.com/posternhq/postern/internal/supervision"
 )
 
 // Now is the progress that a run reports every second.
@@ -83,7 +83,7 @@ func (l *progressReporter) start(ctx context.Context, ask context.CancelCauseFun
 func (l *progressReporter) reportLoop(ctx context.Context, over <-chan struct{}, ask context.CancelCauseFunc) {
 	began := time.Now()
 	var rest time.Time
-	var answer processes.Experiment
+	var answer supervision.Experiment
 	var before [windowSeconds]calls.Stats
 	for n := 0; ; n++ {
 		select {
@@ -122,7 +122,7 @@ func (l *progressReporter) reportLoop(ctx context.Context, over <-chan struct{},
 				Failed: all.ErrorCount() - old.ErrorCount(), Outcome: outcome})
 			*old = all
 		}
-		news := processes.Experiment{Running: true}
+		news := supervision.Experiment{Running: true}
 		if drawing := time.Now(); answer.Watched && drawing.After(rest) {
 			news.Page = l.renderRunningReport(&journal, outcome)
 			rest = drawing.Add((renderPauseFactor + 1) * time.Since(drawing))
@@ -183,14 +183,14 @@ func (l *progressReporter) sendFinalReport(ctx context.Context, r *Result) {
 	in.Verdicts = r.Verdicts
 	in.Outcome = r.Outcome
 	in.Summary = r.Summary
-	l.sendStatus(ctx, processes.Experiment{Page: renderFragment(in)})
+	l.sendStatus(ctx, supervision.Experiment{Page: renderFragment(in)})
 }
 
 // sendStatus sends the run's status to the cluster's console. The response says whether anyone is watching, and
 // who, if anyone, has asked to stop the run.
-func (l *progressReporter) sendStatus(ctx context.Context, news processes.Experiment) (answer processes.Experiment) {
+func (l *progressReporter) sendStatus(ctx context.Context, news supervision.Experiment) (answer supervision.Experiment) {
 	news.Title, news.Began = cmp.Or(l.cfg.Experiment.Title, "Experiment"), l.recorder.Epoch()
 	// The run continues even if the console cannot be reached.
-	_ = l.cluster.Call(ctx, http.MethodPut, "/experiment", news, &answer)
+	answer, _ = l.cluster.ReportExperiment(ctx, news)
 	return answer
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/sched"
+	"github.com/posternhq/postern/internal/supervision"
 )
 
 // Faults are leased. The supervisor ends a fault that is not renewed in time, so no fault outlives this
@@ -45,21 +45,6 @@ type activeFault struct {
 	err error
 }
 
-// faultRequest and faultResponse are the request and the response for adding a fault at the supervisor.
-type faultRequest struct {
-	Fault      fault.Fault `json:"fault,omitzero"`
-	ForMS      int64       `json:"for_ms,omitempty"`
-	PatienceMS int64       `json:"patience_ms,omitempty"`
-}
-
-type faultResponse struct {
-	Fault struct {
-		ID    string      `json:"id"`
-		Fault fault.Fault `json:"fault"`
-	} `json:"fault"`
-	Silent map[string]string `json:"silent"`
-}
-
 // InjectFault implements runner.Cluster.
 func (l *Lab) InjectFault(ctx context.Context, f fault.Fault, lasts time.Duration) (*runner.Injection, error) {
 	var in fault.Fault
@@ -76,9 +61,9 @@ func (l *Lab) InjectFault(ctx context.Context, f fault.Fault, lasts time.Duratio
 	}
 	// Record the fault first, because clients notice it before the supervisor responds.
 	began, key := time.Now(), l.recordFaultStart(in.String(), affectedMembers(in))
-	var a faultResponse
-	request := faultRequest{Fault: in, ForMS: leaseDuration.Milliseconds(), PatienceMS: confirmationPatience.Milliseconds()}
-	if err := l.client.Call(ctx, http.MethodPost, "/faults", request, &a); err != nil {
+	request := supervision.Wanted{Fault: in, ForMS: leaseDuration.Milliseconds(), ConfirmTimeoutMS: confirmationPatience.Milliseconds()}
+	a, err := l.client.AddFault(ctx, request)
+	if err != nil {
 		l.recordFaultEnd(key)
 		metTraffic()
 		return nil, err
@@ -132,8 +117,8 @@ func (l *Lab) resolveRoles(ctx context.Context, f fault.Fault) (fault.Fault, err
 			}
 		}
 		if len(roles) > 0 {
-			var changed processes.Changed
-			if err := l.client.Call(ctx, http.MethodPost, "/resolve", processes.Selection{Targets: roles}, &changed); err != nil {
+			changed, err := l.client.Apply(ctx, supervision.Resolve, roles...)
+			if err != nil {
 				return f, err
 			}
 			names = append(names, changed.Members...)
@@ -170,7 +155,7 @@ func (l *Lab) renewUntilEnd(ctx context.Context, id string, h *activeFault) {
 			holds = false
 		case <-renew.C:
 			// If the renewal fails, either the next attempt succeeds or the fault expires.
-			_ = l.client.Call(ctx, http.MethodPut, "/faults/"+id, faultRequest{ForMS: leaseDuration.Milliseconds()}, nil)
+			_ = l.client.RenewFault(ctx, id, leaseDuration)
 		}
 	}
 	ended := time.Now()
@@ -182,13 +167,13 @@ func (l *Lab) renewUntilEnd(ctx context.Context, id string, h *activeFault) {
 	if f := h.injection.Fault; f.Kind == fault.Process || cutsPower(f) {
 		l.recordReturn(h.key, f.On...)
 	}
-	var cleared processes.Cleared
-	unwanted := processes.Unwanted{IDs: []string{id}}
+	var cleared supervision.Cleared
+	unwanted := supervision.Unwanted{IDs: []string{id}}
 	if cutsPower(h.injection.Fault) {
 		// A busy node that still has the fault could lose its power after the restarts below.
 		unwanted.ConfirmTimeoutMS = leaseDuration.Milliseconds()
 	}
-	h.err = l.client.Call(ending, http.MethodDelete, "/faults", unwanted, &cleared)
+	cleared, h.err = l.client.ClearFaults(ending, unwanted)
 	if refusal, ok := errors.AsType[*processes.ControlError](h.err); ok && refusal.Kind == processes.Usage {
 		h.err = fmt.Errorf("the fault %q disappeared early: either somebody cleared it, or this machine was too busy to renew it", h.injection.Fault)
 	}
@@ -226,9 +211,8 @@ func (l *Lab) awaitRemoval(ctx context.Context, id string) {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	for {
-		var listed struct{ Faults []processes.Held }
-		err := l.client.Call(ctx, http.MethodGet, "/faults", nil, &listed)
-		remains := slices.ContainsFunc(listed.Faults, func(f processes.Held) bool { return f.ID == id })
+		listed, err := l.client.ListFaults(ctx)
+		remains := slices.ContainsFunc(listed, func(f supervision.Held) bool { return f.ID == id })
 		if err != nil || !remains || !sched.Sleep(ctx, readyPollInterval) {
 			return
 		}
@@ -244,7 +228,7 @@ func cutsPower(f fault.Fault) bool {
 // failure. restartAfterPowerFailure returns the number of these failures.
 func (l *Lab) restartAfterPowerFailure(ctx context.Context, h *activeFault) (failures int64, err error) {
 	var status processes.Status
-	if err := l.client.Call(ctx, http.MethodGet, "/status", nil, &status); err != nil {
+	if err := l.client.ReadStatus(ctx, &status); err != nil {
 		return 0, err
 	}
 	var off fault.Targets
@@ -264,7 +248,8 @@ func (l *Lab) restartAfterPowerFailure(ctx context.Context, h *activeFault) (fai
 	if len(off) == 0 {
 		return failures, nil
 	}
-	return failures, l.client.Call(ctx, http.MethodPost, "/restart", processes.Selection{Targets: off}, nil)
+	_, err = l.client.Apply(ctx, supervision.Restart, off...)
+	return failures, err
 }
 
 // EndAllFaults implements runner.Cluster. It also restarts killed processes and resumes paused ones.

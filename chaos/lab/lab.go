@@ -11,7 +11,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -26,6 +25,7 @@ import (
 	"github.com/posternhq/postern/controlplane/cluster"
 	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/supervision"
 )
 
 // Lab is a cluster under test.
@@ -87,7 +87,7 @@ func Open(dir string, record *history.Recorder) (*Lab, error) {
 	l.deniedBefore = l.staleDenialsByEdge(context.Background())
 	var status processes.Status
 	// Ignore the error. The run's own checks report a supervisor that does not respond.
-	_ = l.client.Call(context.Background(), http.MethodGet, "/status", nil, &status)
+	_ = l.client.ReadStatus(context.Background(), &status)
 	l.faultyBefore = faultyMembers(status)
 	l.nonvoters = nonvotersOf(status)
 	return l, l.reloadMembers()
@@ -290,9 +290,9 @@ func (l *Lab) ControlProcesses(ctx context.Context, operation string, on fault.T
 	case experiment.RemoveNode:
 		return l.removeNodes(ctx, on)
 	}
-	path := "/" + operation
+	request := supervision.Operation(operation)
 	if operation == "start" {
-		path = "/restart"
+		request = supervision.Restart
 	}
 	// Resolve roles to names first, because the leader changes as soon as it is killed.
 	names, err := l.resolve(ctx, on)
@@ -314,7 +314,7 @@ func (l *Lab) ControlProcesses(ctx context.Context, operation string, on fault.T
 			l.recordReturn("process "+name, name)
 		}
 	}
-	err = l.client.Call(ctx, http.MethodPost, path, map[string][]string{"targets": names}, nil)
+	_, err = l.client.Apply(ctx, request, names...)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, name := range names {
@@ -332,9 +332,10 @@ func (l *Lab) ControlProcesses(ctx context.Context, operation string, on fault.T
 
 // resolve returns the names of the processes that the targets select. It waits for an election to end.
 func (l *Lab) resolve(ctx context.Context, targets fault.Targets) ([]string, error) {
-	var selected processes.Changed
-	err := l.retryDuringElection(ctx, func() error {
-		return l.client.Call(ctx, http.MethodPost, "/resolve", processes.Selection{Targets: targets}, &selected)
+	var selected supervision.Changed
+	err := l.retryDuringElection(ctx, func() (err error) {
+		selected, err = l.client.Apply(ctx, supervision.Resolve, targets...)
+		return err
 	})
 	return selected.Members, err
 }
@@ -350,7 +351,7 @@ func (l *Lab) RecordEdgeProblems(ctx context.Context) {
 // CrashesSince returns the processes that have exited unexpectedly since the given time.
 func (l *Lab) CrashesSince(ctx context.Context, since time.Time) []*runner.Run {
 	var status processes.Status
-	if err := l.client.Call(ctx, http.MethodGet, "/status", nil, &status); err != nil {
+	if err := l.client.ReadStatus(ctx, &status); err != nil {
 		return []*runner.Run{runner.NewCrashEntry("the cluster", time.Now(), err.Error())}
 	}
 	l.mu.Lock()
@@ -378,5 +379,6 @@ func IsDisruptiveOperation(operation string) bool {
 // RestartFollower restarts a follower, so that it loads its state from disk. The restart does not count as a fault,
 // because the experiment's clients have already stopped.
 func (l *Lab) RestartFollower(ctx context.Context) error {
-	return l.client.Call(ctx, http.MethodPost, "/restart", map[string][]string{"targets": {"follower"}}, nil)
+	_, err := l.client.Apply(ctx, supervision.Restart, "follower")
+	return err
 }

@@ -3,7 +3,6 @@ package lab
 import (
 	"context"
 	"errors"
-	"net/http"
 	"slices"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/sched"
+	"github.com/posternhq/postern/internal/supervision"
 )
 
 // addNode adds a node, and returns its name once it is ready.
@@ -20,8 +20,7 @@ func (l *Lab) addNode(ctx context.Context) ([]string, error) {
 	const newNode = "a new node"
 	key := l.recordFaultStart(history.RaftOperation+experiment.AddNode+" node", []string{newNode})
 	l.recordReturn(key, newNode)
-	var added processes.Changed
-	err := l.client.Call(ctx, http.MethodPost, "/add", processes.Addition{Role: fault.Node, Count: 1}, &added)
+	added, err := l.client.AddMembers(ctx, supervision.Addition{Role: fault.Node, Count: 1})
 	err = errors.Join(err, l.reloadMembers())
 	l.recordOperationEnd(key, err)
 	return added.Members, err
@@ -34,7 +33,7 @@ func (l *Lab) removeNodes(ctx context.Context, targets fault.Targets) ([]string,
 		return nil, err
 	}
 	key := l.recordFaultStart(history.RaftOperation+experiment.RemoveNode+" "+fault.Targets(names).String(), names)
-	err = l.client.Call(ctx, http.MethodPost, "/remove", processes.Selection{Targets: names}, nil)
+	_, err = l.client.RemoveMembers(ctx, supervision.Selection{Targets: names})
 	err = errors.Join(err, l.reloadMembers())
 	for _, name := range names {
 		if _, remains := l.member(name); !remains {
@@ -119,7 +118,7 @@ func (l *Lab) recordCrashedNodes(ctx context.Context) {
 	l.crashCheck.Lock()
 	defer l.crashCheck.Unlock()
 	var status processes.Status
-	if err := l.client.Call(ctx, http.MethodGet, "/status", nil, &status); err != nil {
+	if err := l.client.ReadStatus(ctx, &status); err != nil {
 		// The run's own checks report a supervisor that does not respond.
 		return
 	}

@@ -3,7 +3,6 @@ package lab
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/posternhq/postern/deploy/processes"
@@ -65,7 +64,7 @@ func (l *Lab) expiredFaults() (ending []*activeFault, recovering bool) {
 // ready. CrashesSince reports the processes that do not run.
 func (l *Lab) checkRestartedAreReady(ctx context.Context) error {
 	var status processes.Status
-	if err := l.client.Call(ctx, http.MethodGet, "/status", nil, &status); err != nil {
+	if err := l.client.ReadStatus(ctx, &status); err != nil {
 		return err
 	}
 	l.mu.Lock()

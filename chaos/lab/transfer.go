@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"time"
 
@@ -14,10 +13,10 @@ import (
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/load"
-	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/internal/channel"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/sched"
+	"github.com/posternhq/postern/internal/supervision"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -44,8 +43,7 @@ func (l *Lab) transferToEach(ctx context.Context, operation string, targets faul
 }
 
 func (l *Lab) currentLeader(ctx context.Context) string {
-	var leader processes.Changed
-	err := l.client.Call(ctx, http.MethodPost, "/resolve", processes.Selection{Targets: []string{"leader"}}, &leader)
+	leader, err := l.client.Apply(ctx, supervision.Resolve, "leader")
 	if err != nil {
 		return ""
 	}

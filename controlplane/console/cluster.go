@@ -3,7 +3,6 @@ package console
 import (
 	"cmp"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/posternhq/postern/internal/display/progress"
 	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/supervision"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -129,7 +129,7 @@ func (v *visit) clusterState() (*overview, error) {
 // gets them from the supervisor, the process that `postern cluster up` runs.
 func (o *overview) supervise(v *visit) {
 	var s supervised
-	if err := v.cfg.Supervisor.Call(v.ctx, http.MethodGet, "/status", nil, &s); err != nil {
+	if err := v.supervisor().ReadStatus(v.ctx, &s); err != nil {
 		o.Unsupervised = err.Error()
 		return
 	}
@@ -277,14 +277,17 @@ func (v *visit) logs() error {
 		Levels:    []string{"INFO", "WARN", "ERROR"},
 	}
 	var s supervised
-	if err := v.cfg.Supervisor.Call(v.ctx, http.MethodGet, "/status", nil, &s); err != nil {
+	if err := v.supervisor().ReadStatus(v.ctx, &s); err != nil {
 		return apierr.New(apierr.KindUnavailable, "", "%v", err)
 	}
 	for _, m := range s.Members {
 		page.Processes = append(page.Processes, m.Name)
 	}
-	asked := map[string]any{"process": page.Process, "level": page.Level, "last": maxLines}
-	if err := v.cfg.Supervisor.Call(v.ctx, http.MethodPost, "/logs", asked, &page.Lines); err != nil {
+	asked := supervision.Logged{Process: page.Process, Last: maxLines}
+	if err := asked.Level.UnmarshalText([]byte(page.Level)); err != nil {
+		return apierr.BadRequest("The level %.40q must be INFO, WARN or ERROR", page.Level)
+	}
+	if err := v.supervisor().ReadLogs(v.ctx, asked, &page.Lines); err != nil {
 		return apierr.BadRequest("%v", err)
 	}
 	slices.Reverse(page.Lines)

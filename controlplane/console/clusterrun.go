@@ -11,6 +11,7 @@ import (
 	"github.com/posternhq/postern/controlplane/faults"
 	"github.com/posternhq/postern/internal/display/condition"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/supervision"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -49,20 +50,8 @@ func (v *visit) carryOut(words []string, said *done) error {
 	}
 	rest := words[2:]
 	switch strings.Join(words[:2], " ") {
-	case "cluster kill":
-		err := v.order(http.MethodPost, "/kill", map[string]any{"targets": rest}, said)
-		if err != nil && v.hasEnded(rest) {
-			return nil
-		}
-		return err
-	case "cluster pause", "cluster resume", "cluster restart":
-		return v.order(http.MethodPost, "/"+words[1], map[string]any{"targets": rest}, said)
-	case "cluster partition":
-		return v.order(http.MethodPost, "/partition", map[string]any{"groups": [][]string{rest}}, said)
-	case "cluster heal":
-		return v.order(http.MethodPost, "/heal", nil, said)
-	case "chaos stop":
-		return v.order(http.MethodPost, "/experiment/stop", map[string]string{"stopped_by": "the console"}, said)
+	case "cluster kill", "cluster pause", "cluster resume", "cluster restart", "cluster partition", "cluster heal", "chaos stop":
+		return v.order(words[1], rest)
 	case "fault add":
 		return v.addFault(rest, said)
 	case "fault clear":
@@ -89,16 +78,27 @@ func (v *visit) carryOut(words []string, said *done) error {
 // hasEnded reports whether a process has exited.
 func (v *visit) hasEnded(name []string) bool {
 	var s supervised
-	return v.cfg.Supervisor != nil && v.cfg.Supervisor.Call(v.ctx, http.MethodGet, "/status", nil, &s) == nil &&
+	return v.supervisor().ReadStatus(v.ctx, &s) == nil &&
 		slices.ContainsFunc(s.Members, func(p process) bool { return slices.Equal(name, []string{p.Name}) && p.State == condition.Ended })
 }
 
 // order sends a command to the supervisor.
-func (v *visit) order(method, path string, in any, said *done) error {
+func (v *visit) order(verb string, targets []string) error {
 	if v.cfg.Supervisor == nil {
 		return apierr.Unsupported("Only `postern cluster up` starts processes that can be broken")
 	}
-	if err := v.cfg.Supervisor.Call(v.ctx, method, path, in, said); err != nil {
+	var err error
+	switch verb {
+	case "partition":
+		_, err = v.supervisor().Partition(v.ctx, targets)
+	case "heal":
+		_, err = v.supervisor().Heal(v.ctx)
+	case "stop":
+		_, err = v.supervisor().StopExperiment(v.ctx, "the console")
+	default:
+		_, err = v.supervisor().Apply(v.ctx, supervision.Operation(verb), targets...)
+	}
+	if err != nil && (verb != "kill" || !v.hasEnded(targets)) {
 		return apierr.FailedPrecondition(apierr.Conflict("%v", err))
 	}
 	return nil

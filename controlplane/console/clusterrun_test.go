@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/posternhq/postern/internal/supervision"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -23,8 +24,8 @@ func (s *strictSupervisor) Call(_ context.Context, method, _ string, in, out any
 		return json.Unmarshal([]byte(`{"members": [{"name": "n1", "state": "ended"}, {"name": "n2", "state": "running"}],
 			"faults": [{"id": "2", "fault": "links n1 n2 blackhole"}]}`), out)
 	}
-	if ids, _ := in.(map[string]any)["ids"].([]string); slices.Equal(ids, []string{"2"}) {
-		s.cleared = ids
+	if unwanted, _ := in.(supervision.Unwanted); slices.Equal(unwanted.IDs, []string{"2"}) {
+		s.cleared = unwanted.IDs
 		return nil
 	}
 	return errors.New("refused")

@@ -2,7 +2,6 @@ package console
 
 import (
 	"html/template"
-	"net/http"
 
 	"github.com/posternhq/postern/controlplane/apierr"
 )
@@ -13,12 +12,8 @@ func (v *visit) experiment() error {
 		return apierr.NotFound(
 			"There are no experiments here: `postern chaos run` needs a cluster that `postern cluster up` starts, or starts one itself")
 	}
-	var latest struct {
-		Title         string
-		Running, Died bool
-		Page          []byte
-	}
-	if err := v.cfg.Supervisor.Call(v.ctx, http.MethodGet, "/experiment", nil, &latest); err != nil {
+	latest, err := v.supervisor().LatestExperiment(v.ctx)
+	if err != nil {
 		return apierr.New(apierr.KindUnavailable, "", "%v", err)
 	}
 	// Embed the report without escaping. Only a user who may inject faults can write it, and the console's

@@ -1,22 +1,22 @@
 package console
 
 import (
-	"context"
 	"slices"
 
 	"github.com/posternhq/postern/internal/display/condition"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/supervision"
 )
 
 // Supervisor runs the processes of a cluster on this machine.
 type Supervisor interface {
-	// Call sends a request to the supervisor's HTTP API and decodes the response into out. in and out may
-	// be nil.
-	Call(ctx context.Context, method, path string, in, out any) error
+	supervision.Caller
 	// DirFlag returns the flag, with a leading space, that commands need to find the cluster. It returns ""
 	// if they need none.
 	DirFlag() string
 }
+
+func (v *visit) supervisor() supervision.Client { return supervision.Client{Caller: v.cfg.Supervisor} }
 
 // supervised is the status that the supervisor reports.
 type supervised struct {

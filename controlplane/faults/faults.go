@@ -14,21 +14,16 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/supervision"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
-
-// Supervisor runs the processes of a cluster on this machine.
-type Supervisor interface {
-	// Call sends a request to the supervisor's HTTP API and decodes the response into out. in and out may be nil.
-	Call(ctx context.Context, method, path string, in, out any) error
-}
 
 // Cluster is the cluster whose faults are managed.
 type Cluster struct {
 	Admin adminv1.AdminClient
 	// Supervisor is nil unless `postern cluster up` has started the cluster. The supervisor does not know who the
 	// caller is, so it must be nil if the cluster authenticates its callers.
-	Supervisor Supervisor
+	Supervisor supervision.Caller
 	// Patience is how long the supervisor keeps asking a process that has not confirmed a change. If Patience is 0,
 	// the supervisor asks once.
 	Patience time.Duration
@@ -63,11 +58,11 @@ type Cleared struct {
 func (c Cluster) Add(ctx context.Context, wanted fault.Fault, lasts time.Duration) (Added, error) {
 	if c.Supervisor != nil {
 		var added Added
-		request := map[string]any{"fault": wanted, "for_ms": lasts.Milliseconds(), "patience_ms": c.Patience.Milliseconds()}
+		request := supervision.Wanted{Fault: wanted, ForMS: lasts.Milliseconds(), ConfirmTimeoutMS: c.Patience.Milliseconds()}
 		if lasts == 0 {
-			request["until_cleared"] = true
+			request.UntilCleared = true
 			// After `postern cluster upgrade`, the supervisor may be too old to know until_cleared.
-			request["for_ms"] = MaxDuration.Milliseconds()
+			request.ForMS = MaxDuration.Milliseconds()
 		}
 		err := c.order(ctx, http.MethodPost, request, &added)
 		return added, err
@@ -119,7 +114,7 @@ func (c Cluster) Clear(ctx context.Context, ids ...string) (Cleared, error) {
 	all := len(ids) == 0
 	// The supervisor's faults have numeric IDs.
 	if c.Supervisor != nil && (all || strings.Trim(ids[0], "0123456789") == "") {
-		request := map[string]any{"ids": ids, "patience_ms": c.Patience.Milliseconds()}
+		request := supervision.Unwanted{IDs: ids, ConfirmTimeoutMS: c.Patience.Milliseconds()}
 		if err := c.order(ctx, http.MethodDelete, request, &result); err != nil || !all {
 			return result, err
 		}
@@ -131,7 +126,8 @@ func (c Cluster) Clear(ctx context.Context, ids ...string) (Cleared, error) {
 	return result, err
 }
 
-// order sends a request about faults to the supervisor.
+// order sends a request about faults to the supervisor. Unlike supervision.Client, it leaves the faults in the
+// response unparsed, because the supervisor may be of a newer release than this node.
 func (c Cluster) order(ctx context.Context, method string, in, out any) error {
 	if err := c.Supervisor.Call(ctx, method, "/faults", in, out); err != nil {
 		return apierr.FailedPrecondition(apierr.Conflict("%v", err))

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/supervision"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -43,12 +44,12 @@ func (a *fakeAdmin) Status(context.Context, *adminv1.StatusRequest, ...grpc.Call
 // fakeSupervisor records the last request, and decodes a fixed JSON response.
 type fakeSupervisor struct {
 	response, method string
-	request          map[string]any
+	request          supervision.Wanted
 }
 
 func (s *fakeSupervisor) Call(_ context.Context, method, _ string, in, out any) error {
 	s.method = method
-	s.request, _ = in.(map[string]any)
+	s.request, _ = in.(supervision.Wanted)
 	return json.Unmarshal([]byte(s.response), out)
 }
 
@@ -82,10 +83,10 @@ func TestAdd(t *testing.T) {
 		if !slices.Equal(admin.calls, c.stored) {
 			t.Errorf("%s: calls of Admin = %q, want %q", c.name, admin.calls, c.stored)
 		}
-		if got := supervisor.request["until_cleared"] == true; got != c.untilCleared {
+		if got := supervisor.request.UntilCleared; got != c.untilCleared {
 			t.Errorf("%s: until_cleared = %t, want %t", c.name, got, c.untilCleared)
 		}
-		if got, want := supervisor.request["for_ms"], cmp.Or(c.lasts, MaxDuration).Milliseconds(); c.supervised && got != want {
+		if got, want := supervisor.request.ForMS, cmp.Or(c.lasts, MaxDuration).Milliseconds(); c.supervised && got != want {
 			t.Errorf("%s: for_ms = %v, want %d", c.name, got, want)
 		}
 	}

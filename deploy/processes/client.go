@@ -13,17 +13,25 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/internal/sched"
+	"github.com/posternhq/postern/internal/supervision"
 	"github.com/posternhq/postern/internal/watchdog"
 )
 
 // Client sends commands to the supervisor of a cluster.
 type Client struct {
+	supervision.Client
 	// Dir is the cluster's directory, and State is the content of its state file.
 	Dir   string
 	State *State
 
 	connecting sync.Once
 	transport  *watchdog.Transport
+}
+
+func newClient(dir string, state *State) *Client {
+	c := &Client{Dir: dir, State: state}
+	c.Caller = c
+	return c
 }
 
 // commandTimeout is how long a responsive supervisor may take for a command, such as a restart of all processes.
@@ -56,7 +64,7 @@ func Find(dir string) (*Client, error) {
 		return nil, err
 	}
 	if inUse(dir) && state.Control != nil {
-		return &Client{Dir: dir, State: state}, nil
+		return newClient(dir, state), nil
 	}
 	if left := orphanedMembers(dir, state); len(left) > 0 {
 		return nil, fmt.Errorf("the supervisor of the cluster in %s has died, and %s still runs: `postern cluster down%s` stops it", dir, strings.Join(left, ", "), DirFlag(dir))
@@ -154,8 +162,8 @@ func Down(ctx context.Context, dir string) (folder string, ran bool, err error) 
 		return "", false, err
 	}
 	if inUse(dir) && state.Control != nil {
-		client := &Client{Dir: dir, State: state}
-		if err := client.Call(ctx, http.MethodPost, "/down", nil, nil); err != nil {
+		client := newClient(dir, state)
+		if err := client.Stop(ctx); err != nil {
 			return dir, true, err
 		}
 		stuck := fmt.Errorf("its supervisor hangs: kill process %d, and run the command again", state.PID)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/httpguard"
+	"github.com/posternhq/postern/internal/supervision"
 )
 
 // ControlError is the supervisor's response to a command that it refuses or can't carry out.
@@ -46,29 +47,29 @@ func (s *Supervisor) controlHandler(secret string) http.Handler {
 	for path, do := range map[string]func(context.Context, *member) error{
 		"POST /kill": s.killMember, "POST /pause": s.pauseMember, "POST /resume": s.resumeMember,
 	} {
-		mux.HandleFunc(path, jsonHandler(func(r *http.Request, c Selection) (any, error) {
+		mux.HandleFunc(path, jsonHandler(func(r *http.Request, c supervision.Selection) (any, error) {
 			return s.forEachRunning(r.Context(), c.Targets, do)
 		}))
 	}
-	mux.HandleFunc("POST /restart", jsonHandler(func(r *http.Request, c Selection) (any, error) {
+	mux.HandleFunc("POST /restart", jsonHandler(func(r *http.Request, c supervision.Selection) (any, error) {
 		return s.forEachSelected(r.Context(), c.Targets, s.restartMember)
 	}))
-	mux.HandleFunc("POST /remove", jsonHandler(func(r *http.Request, c Selection) (any, error) { return s.removeMembers(r.Context(), c) }))
-	mux.HandleFunc("POST /resolve", jsonHandler(func(r *http.Request, c Selection) (any, error) {
+	mux.HandleFunc("POST /remove", jsonHandler(func(r *http.Request, c supervision.Selection) (any, error) { return s.removeMembers(r.Context(), c) }))
+	mux.HandleFunc("POST /resolve", jsonHandler(func(r *http.Request, c supervision.Selection) (any, error) {
 		return s.forEachSelected(r.Context(), c.Targets, func(context.Context, *member) error { return nil })
 	}))
-	mux.HandleFunc("POST /add", jsonHandler(func(r *http.Request, a Addition) (any, error) { return s.addMembers(r.Context(), a) }))
+	mux.HandleFunc("POST /add", jsonHandler(func(r *http.Request, a supervision.Addition) (any, error) { return s.addMembers(r.Context(), a) }))
 	mux.HandleFunc("POST /start", jsonHandler(func(r *http.Request, _ struct{}) (any, error) { return s.startStoppedMembers(r.Context()) }))
-	mux.HandleFunc("POST /partition", jsonHandler(func(r *http.Request, p Partition) (any, error) {
+	mux.HandleFunc("POST /partition", jsonHandler(func(r *http.Request, p supervision.Partition) (any, error) {
 		return s.partitionGroups(r.Context(), p)
 	}))
 	mux.HandleFunc("POST /heal", jsonHandler(func(r *http.Request, _ struct{}) (any, error) { return s.healPartitions(r.Context()) }))
-	mux.HandleFunc("POST /logs", jsonHandler(func(r *http.Request, q Logged) (any, error) { return s.queryLogs(r.Context(), q) }))
-	mux.HandleFunc("PUT /experiment", jsonHandler(func(r *http.Request, e Experiment) (any, error) {
+	mux.HandleFunc("POST /logs", jsonHandler(func(r *http.Request, q supervision.Logged) (any, error) { return s.queryLogs(r.Context(), q) }))
+	mux.HandleFunc("PUT /experiment", jsonHandler(func(r *http.Request, e supervision.Experiment) (any, error) {
 		return s.experiments.recordStatus(r.Context(), e)
 	}))
 	mux.HandleFunc("GET /experiment", jsonHandler(func(*http.Request, struct{}) (any, error) { return s.experiments.readStatus() }))
-	mux.HandleFunc("POST /experiment/stop", jsonHandler(func(_ *http.Request, e Experiment) (any, error) {
+	mux.HandleFunc("POST /experiment/stop", jsonHandler(func(_ *http.Request, e supervision.Experiment) (any, error) {
 		return s.experiments.requestStop(e.StoppedBy)
 	}))
 	mux.HandleFunc("POST /upgrade", s.serveUpgrade)

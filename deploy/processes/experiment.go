@@ -5,25 +5,9 @@ import (
 	"errors"
 	"sync"
 	"time"
-)
 
-// Experiment is the state of a chaos experiment on the cluster. The command that runs it reports this state
-// every second.
-type Experiment struct {
-	Title string `json:"title"`
-	// Began identifies the experiment. While one experiment runs, reports of another are rejected.
-	Began time.Time `json:"began"`
-	// Running becomes false when the page shows the outcome. Died is set if the run ended without an
-	// outcome.
-	Running bool `json:"running"`
-	Died    bool `json:"died,omitempty"`
-	// Page is the experiment's HTML page. If a report omits it, the previous page is kept.
-	Page []byte `json:"page,omitempty"`
-	// StoppedBy names who asked the experiment to stop, and Watched is true while someone is viewing the
-	// page.
-	StoppedBy string `json:"stopped_by,omitempty"`
-	Watched   bool   `json:"watched,omitempty"`
-}
+	"github.com/posternhq/postern/internal/supervision"
+)
 
 const (
 	// experimentSilenceTimeout is how long an experiment may go without a report before it counts as dead.
@@ -36,14 +20,14 @@ const (
 // experiments holds the latest experiment.
 type experiments struct {
 	mu              sync.Mutex
-	last            Experiment
+	last            supervision.Experiment
 	updatedAt, read time.Time
 	// next is closed when the page is next read. It is nil if nothing waits for that.
 	next chan struct{}
 }
 
 // currentLocked returns the last experiment; e.mu is held.
-func (e *experiments) currentLocked() Experiment {
+func (e *experiments) currentLocked() supervision.Experiment {
 	out := e.last
 	if out.Running && time.Since(e.updatedAt) >= experimentSilenceTimeout {
 		out.Running, out.Died = false, true
@@ -64,15 +48,15 @@ func (e *experiments) runningTitle() string {
 // recordStatus records a status report from a running experiment, and responds with whether the experiment should
 // stop. For the final report, recordStatus waits briefly until any viewer has fetched the page, because the cluster
 // may stop when the run ends.
-func (e *experiments) recordStatus(ctx context.Context, in Experiment) (any, error) {
+func (e *experiments) recordStatus(ctx context.Context, in supervision.Experiment) (any, error) {
 	e.mu.Lock()
 	now := e.currentLocked()
 	if !now.Began.Equal(in.Began) {
 		if now.Running {
 			e.mu.Unlock()
-			return Experiment{}, nil
+			return supervision.Experiment{}, nil
 		}
-		now = Experiment{}
+		now = supervision.Experiment{}
 	}
 	in.StoppedBy = now.StoppedBy
 	if in.Page == nil {
@@ -93,7 +77,7 @@ func (e *experiments) recordStatus(ctx context.Context, in Experiment) (any, err
 		case <-ctx.Done():
 		}
 	}
-	return Experiment{StoppedBy: in.StoppedBy, Watched: watched}, nil
+	return supervision.Experiment{StoppedBy: in.StoppedBy, Watched: watched}, nil
 }
 
 // readStatus returns the last experiment for a reader.
@@ -116,5 +100,5 @@ func (e *experiments) requestStop(by string) (any, error) {
 		return nil, errors.New("no experiment runs on this cluster")
 	}
 	e.last.StoppedBy = by
-	return Experiment{Title: e.last.Title, StoppedBy: by}, nil
+	return supervision.Experiment{Title: e.last.Title, StoppedBy: by}, nil
 }

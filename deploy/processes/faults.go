@@ -2,7 +2,6 @@ package processes
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/sched"
+	"github.com/posternhq/postern/internal/supervision"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -36,41 +36,6 @@ type FaultsConfig struct {
 	// that function undoes whatever was started; it is nil if nothing was.
 	Impose func(ctx context.Context, f fault.Fault) (end func() error, err error)
 	Logger *slog.Logger
-}
-
-// Held describes an active fault.
-type Held struct {
-	ID string
-	// Fault is the fault, with its role selectors resolved to member names.
-	Fault fault.Fault
-	// Left is how long the fault lasts unless it is renewed; 0 if it has no end.
-	Left time.Duration
-	// Renewed means that a command renews the fault as long as it runs.
-	Renewed bool
-	// Hits is the number of operations that the fault has affected. It can be up to fault.Renew old while the
-	// fault is active, and lacks the last hits in a process that was killed.
-	Hits int64
-}
-
-type heldJSON struct {
-	ID      string      `json:"id"`
-	Fault   fault.Fault `json:"fault"`
-	LeftMS  int64       `json:"left_ms,omitempty"`
-	Renewed bool        `json:"renewed,omitempty"`
-	Hits    int64       `json:"hits,omitempty"`
-}
-
-// MarshalJSON implements json.Marshaler.
-func (h Held) MarshalJSON() ([]byte, error) {
-	return json.Marshal(heldJSON{h.ID, h.Fault, h.Left.Milliseconds(), h.Renewed, h.Hits})
-}
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (h *Held) UnmarshalJSON(text []byte) error {
-	var v heldJSON
-	err := json.Unmarshal(text, &v)
-	*h = Held{v.ID, v.Fault, time.Duration(v.LeftMS) * time.Millisecond, v.Renewed, v.Hits}
-	return err
 }
 
 // Faults manages the faults of a cluster. Each fault is a lease, which the command that requested it
@@ -130,11 +95,11 @@ func NewFaults(cfg FaultsConfig) *Faults {
 	f.mux.HandleFunc("GET /faults", jsonHandler(func(*http.Request, struct{}) (any, error) {
 		return map[string]any{"faults": f.List()}, nil
 	}))
-	f.mux.HandleFunc("POST /faults", jsonHandler(func(r *http.Request, w Wanted) (any, error) { return f.addFault(r.Context(), w) }))
-	f.mux.HandleFunc("PUT /faults/{id}", jsonHandler(func(r *http.Request, w Wanted) (any, error) {
-		return f.renewLease(r.PathValue("id"), w.leaseDuration())
+	f.mux.HandleFunc("POST /faults", jsonHandler(func(r *http.Request, w supervision.Wanted) (any, error) { return f.addFault(r.Context(), w) }))
+	f.mux.HandleFunc("PUT /faults/{id}", jsonHandler(func(r *http.Request, w supervision.Wanted) (any, error) {
+		return f.renewLease(r.PathValue("id"), leaseDuration(w))
 	}))
-	f.mux.HandleFunc("DELETE /faults", jsonHandler(func(r *http.Request, u Unwanted) (any, error) {
+	f.mux.HandleFunc("DELETE /faults", jsonHandler(func(r *http.Request, u supervision.Unwanted) (any, error) {
 		return f.clearFaults(r.Context(), u)
 	}))
 	return f
@@ -143,67 +108,30 @@ func NewFaults(cfg FaultsConfig) *Faults {
 // ServeHTTP serves the commands below /faults.
 func (f *Faults) ServeHTTP(w http.ResponseWriter, r *http.Request) { f.mux.ServeHTTP(w, r) }
 
-// Wanted is a request to add a fault or to extend it.
-type Wanted struct {
-	Fault fault.Fault `json:"fault,omitzero"`
-	// ForMS is how long the fault lasts unless it is renewed; 0 means fault.Lease.
-	ForMS int64 `json:"for_ms,omitempty"`
-	// UntilCleared adds a fault that does not expire, regardless of ForMS.
-	UntilCleared bool `json:"until_cleared,omitempty"`
-	// ConfirmTimeoutMS is how long to keep asking the processes that have not confirmed the fault; 0 means to ask once.
-	ConfirmTimeoutMS int64 `json:"patience_ms,omitempty"`
-}
-
-// Unwanted is a request to end faults. Without IDs, it ends all faults.
-type Unwanted struct {
-	IDs []string `json:"ids,omitempty"`
-	// ConfirmTimeoutMS is as in Wanted.
-	ConfirmTimeoutMS int64 `json:"patience_ms,omitempty"`
-}
-
 // maxFaultDuration limits ForMS to what a time.Duration can hold.
 const maxFaultDuration = 10 * 365 * 24 * time.Hour
 
-func (w Wanted) leaseDuration() time.Duration {
+func leaseDuration(w supervision.Wanted) time.Duration {
 	if w.ForMS <= 0 {
 		return fault.Lease
 	}
 	return time.Duration(min(w.ForMS, maxFaultDuration.Milliseconds())) * time.Millisecond
 }
 
-// Added is the response to adding a fault.
-type Added struct {
-	Fault Held `json:"fault"`
-	// Silent maps each process that has not confirmed the fault to the reason.
-	Silent map[string]string `json:"silent,omitempty"`
-}
-
-// Cleared is the response to ending faults.
-type Cleared struct {
-	Cleared []Held `json:"cleared"`
-	// Clean lists the processes that have confirmed that the faults are gone. Silent maps each process that
-	// has not confirmed to the reason. In such a process, the faults expire by themselves within
-	// fault.Lease.
-	Clean  []string          `json:"clean"`
-	Silent map[string]string `json:"silent,omitempty"`
-	// Lapsed lists the processes in which one of the faults may have expired early, because a renewal came too late.
-	Lapsed []string `json:"lapsed,omitempty"`
-}
-
 // Add activates a fault with no expiry, and returns it with its role selectors resolved to member names.
-func (f *Faults) Add(ctx context.Context, wanted fault.Fault) (Held, error) {
-	added, err := f.addFault(ctx, Wanted{Fault: wanted, UntilCleared: true})
+func (f *Faults) Add(ctx context.Context, wanted fault.Fault) (supervision.Held, error) {
+	added, err := f.addFault(ctx, supervision.Wanted{Fault: wanted, UntilCleared: true})
 	return added.Fault, err
 }
 
 // addFault activates a fault for the duration in w.
-func (f *Faults) addFault(ctx context.Context, w Wanted) (Added, error) {
+func (f *Faults) addFault(ctx context.Context, w supervision.Wanted) (supervision.Added, error) {
 	if w.Fault.Kind == "" {
-		return Added{}, usageError("fault: must be the text of one")
+		return supervision.Added{}, usageError("fault: must be the text of one")
 	}
 	resolved, err := w.Fault.Resolve(f.cfg.Members(ctx, slices.Concat(w.Fault.On, w.Fault.To)))
 	if err != nil {
-		return Added{}, usageError("%w", err)
+		return supervision.Added{}, usageError("%w", err)
 	}
 	l := &lease{fault: resolved, renewed: !w.UntilCleared && w.ForMS <= 0, hits: map[string]int64{}}
 	switch {
@@ -213,7 +141,7 @@ func (f *Faults) addFault(ctx context.Context, w Wanted) (Added, error) {
 		err = f.storeInCluster(ctx, l)
 	}
 	if err != nil && l.undo == nil {
-		return Added{}, fmt.Errorf("%s: %w", resolved, err)
+		return supervision.Added{}, fmt.Errorf("%s: %w", resolved, err)
 	}
 	f.mu.Lock()
 	f.leaseCount++
@@ -223,14 +151,14 @@ func (f *Faults) addFault(ctx context.Context, w Wanted) (Added, error) {
 		// Part of the fault may have started. Expire the lease, so that Run undoes that part.
 		l.until = time.Now()
 	case !w.UntilCleared:
-		l.until = time.Now().Add(w.leaseDuration())
+		l.until = time.Now().Add(leaseDuration(w))
 	}
 	f.leases = append(f.leases, l)
-	out := Added{Fault: l.describe()}
+	out := supervision.Added{Fault: l.describe()}
 	f.mu.Unlock()
 	if err != nil {
 		f.Push()
-		return Added{}, fmt.Errorf("%s: %w", resolved, err)
+		return supervision.Added{}, fmt.Errorf("%s: %w", resolved, err)
 	}
 	if resolved.Effect == fault.Kill || resolved.Effect == fault.Pause {
 		for _, name := range resolved.On {
@@ -250,8 +178,8 @@ func (f *Faults) addFault(ctx context.Context, w Wanted) (Added, error) {
 }
 
 // describe describes the lease. Faults.mu is held.
-func (l *lease) describe() Held {
-	h := Held{ID: l.id, Fault: l.fault, Renewed: l.renewed}
+func (l *lease) describe() supervision.Held {
+	h := supervision.Held{ID: l.id, Fault: l.fault, Renewed: l.renewed}
 	for _, hits := range l.hits {
 		h.Hits += hits
 	}
@@ -272,22 +200,22 @@ func (f *Faults) hitProcess(applied fault.Fault, name string) {
 	}
 }
 
-func (f *Faults) renewLease(id string, lasting time.Duration) (Held, error) {
+func (f *Faults) renewLease(id string, lasting time.Duration) (supervision.Held, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	i := slices.IndexFunc(f.leases, func(l *lease) bool { return l.id == id })
 	if i < 0 {
-		return Held{}, usageError("fault %q: it has expired or was cleared", id)
+		return supervision.Held{}, usageError("fault %q: it has expired or was cleared", id)
 	}
 	f.leases[i].until = time.Now().Add(lasting)
 	return f.leases[i].describe(), nil
 }
 
 // List returns the active faults.
-func (f *Faults) List() []Held {
+func (f *Faults) List() []supervision.Held {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	out := make([]Held, 0, len(f.leases))
+	out := make([]supervision.Held, 0, len(f.leases))
 	for _, l := range f.leases {
 		out = append(out, l.describe())
 	}
@@ -297,7 +225,7 @@ func (f *Faults) List() []Held {
 // Clear ends the faults with these ids, or all, and returns an error unless it is certain
 // that they have ended.
 func (f *Faults) Clear(ctx context.Context, ids ...string) error {
-	cleared, err := f.clearFaults(ctx, Unwanted{IDs: ids})
+	cleared, err := f.clearFaults(ctx, supervision.Unwanted{IDs: ids})
 	if err != nil {
 		return err
 	}
@@ -307,9 +235,9 @@ func (f *Faults) Clear(ctx context.Context, ids ...string) error {
 	return nil
 }
 
-func (f *Faults) clearFaults(ctx context.Context, u Unwanted) (Cleared, error) {
+func (f *Faults) clearFaults(ctx context.Context, u supervision.Unwanted) (supervision.Cleared, error) {
 	ids := u.IDs
-	out := Cleared{Cleared: []Held{}}
+	out := supervision.Cleared{Cleared: []supervision.Held{}}
 	f.mu.Lock()
 	var ending []*lease
 	for _, l := range f.leases {

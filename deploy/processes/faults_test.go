@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/supervision"
 	"github.com/posternhq/postern/test/poll"
 )
 
@@ -106,7 +107,7 @@ func (p *party) has(name string) string {
 	return strings.Join(out, "; ")
 }
 
-func (p *party) want(t *testing.T, text string) Held {
+func (p *party) want(t *testing.T, text string) supervision.Held {
 	t.Helper()
 	f, err := fault.Parse(text)
 	if err != nil {
@@ -126,7 +127,7 @@ func TestClearedFaultsHaveHits(t *testing.T) {
 		held := p.want(t, text)
 		p.sets["n1"].Disk(fault.Write)
 		p.sets["n2"].Disk(fault.Write)
-		cleared, err := p.clearFaults(t.Context(), Unwanted{IDs: []string{held.ID}})
+		cleared, err := p.clearFaults(t.Context(), supervision.Unwanted{IDs: []string{held.ID}})
 		if err != nil || cleared.Cleared[0].Hits != want {
 			t.Errorf("%s: %+v, %v; want %d hits", text, cleared, err, want)
 		}
@@ -171,7 +172,7 @@ func TestFaultsExpire(t *testing.T) {
 	p.mu.Lock()
 	p.refuse = true
 	p.mu.Unlock()
-	var added Added
+	var added supervision.Added
 	for _, text := range []string{"clock n2 jump +1h", "process n1 kill"} {
 		if code := call("POST", "/faults", `{"fault":"`+text+`","for_ms":100}`, &added); code != 200 || len(added.Silent) != 0 {
 			t.Errorf("add: %d, %+v", code, added)
@@ -222,7 +223,7 @@ func TestClearDoesNotAskPausedMember(t *testing.T) {
 		Endpoint:  func(string) (admin, secret string, running bool) { return "127.0.0.1:1", "", true },
 		Paused:    func(string) bool { return true },
 	})
-	cleared, err := faults.clearFaults(t.Context(), Unwanted{})
+	cleared, err := faults.clearFaults(t.Context(), supervision.Unwanted{})
 	if err != nil || len(cleared.Clean) > 0 || cleared.Silent["n1"] != SilentBecausePaused {
 		t.Errorf("clear = %+v, %v; want n1 silent because it is paused", cleared, err)
 	}
@@ -235,7 +236,7 @@ func TestClearSilentMember(t *testing.T) {
 	p.mu.Lock()
 	p.silent["n2"] = true
 	p.mu.Unlock()
-	cleared, err := p.clearFaults(t.Context(), Unwanted{})
+	cleared, err := p.clearFaults(t.Context(), supervision.Unwanted{})
 	if err != nil || !slices.Equal(cleared.Clean, []string{"n1"}) || !maps.Equal(cleared.Silent, map[string]string{"n2": "it does not answer"}) {
 		t.Errorf("clear = %+v, %v; want n1 clean and n2 silent", cleared, err)
 	}

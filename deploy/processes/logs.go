@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/internal/sched"
+	"github.com/posternhq/postern/internal/supervision"
 )
 
 // startMark is the prefix of the line that is written to a log before each run.
@@ -298,19 +299,10 @@ func lastLogMessage(name string) string {
 	return words
 }
 
-// Logged is a request for the last lines of the logs.
-type Logged struct {
-	// Process selects one process's log. Empty means all logs.
-	Process string `json:"process,omitempty"`
-	// Level is the lowest level to include.
-	Level slog.Level `json:"level"`
-	Last  int        `json:"last"`
-}
-
 // searchedLines is how many lines are searched when filtering by level.
 const searchedLines = 5000
 
-func (s *Supervisor) queryLogs(ctx context.Context, q Logged) (any, error) {
+func (s *Supervisor) queryLogs(ctx context.Context, q supervision.Logged) (any, error) {
 	searched := q.Last
 	var names []string
 	lines := []LogLine{}

@@ -14,6 +14,7 @@ import (
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/freeport"
 	"github.com/posternhq/postern/internal/sched"
+	"github.com/posternhq/postern/internal/supervision"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -30,20 +31,12 @@ const (
 	Removing Change = "remove"
 )
 
-// Addition is a request for new members.
-type Addition struct {
-	Role  fault.Role `json:"role"`
-	Count int        `json:"count"`
-	// AZs are the availability zones of the new members. By default, zones are assigned round-robin.
-	AZs []string `json:"azs"`
-}
-
 // maxMembers limits the members of a role.
 const maxMembers = 64
 
 // addMembers starts new members, and returns when they are ready. If an earlier addition for the same role is
 // unfinished, addMembers finishes it first, and counts its members toward a.Count.
-func (s *Supervisor) addMembers(ctx context.Context, a Addition) (any, error) {
+func (s *Supervisor) addMembers(ctx context.Context, a supervision.Addition) (any, error) {
 	if !slices.Contains([]fault.Role{fault.Node, fault.Edge, fault.DNSServer}, a.Role) {
 		return nil, usageError("role %q: must be node, edge or dns", a.Role)
 	}
@@ -74,7 +67,7 @@ func (s *Supervisor) addMembers(ctx context.Context, a Addition) (any, error) {
 		return nil, fmt.Errorf("%w. Repeat the command to finish the addition, or run `postern cluster remove %s%s` to undo it",
 			err, strings.Join(namesOf(members), " "), DirFlag(s.cfg.Dir))
 	}
-	return Changed{Members: namesOf(members)}, err
+	return supervision.Changed{Members: namesOf(members)}, err
 }
 
 func namesOf(members []*member) []string {
@@ -86,7 +79,7 @@ func namesOf(members []*member) []string {
 }
 
 // unfinishedAdditions returns the members of the requested role whose addition failed or was interrupted.
-func (s *Supervisor) unfinishedAdditions(a Addition) ([]*member, error) {
+func (s *Supervisor) unfinishedAdditions(a supervision.Addition) ([]*member, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var members []*member
@@ -132,7 +125,7 @@ func (s *Supervisor) unfinishedChange(m *member) Change {
 }
 
 // recordNewMember adds a member to the state, as an unfinished addition.
-func (s *Supervisor) recordNewMember(ctx context.Context, a Addition) (*member, error) {
+func (s *Supervisor) recordNewMember(ctx context.Context, a supervision.Addition) (*member, error) {
 	if err := s.requireLeader(ctx); err != nil {
 		return nil, err
 	}
@@ -205,7 +198,7 @@ func (s *Supervisor) callLeader(ctx context.Context, call func(context.Context, 
 
 // removeMembers takes the selected members out of the cluster, stops them and deletes their data. It removes
 // nothing if that would leave the cluster without a node, an edge or a DNS server.
-func (s *Supervisor) removeMembers(ctx context.Context, selection Selection) (any, error) {
+func (s *Supervisor) removeMembers(ctx context.Context, selection supervision.Selection) (any, error) {
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	// Skip the members that an earlier attempt has removed, so that the same command can be repeated.
@@ -238,7 +231,7 @@ func (s *Supervisor) removeMembers(ctx context.Context, selection Selection) (an
 		}
 		return nil, err
 	}
-	return Changed{Members: namesOf(members)}, nil
+	return supervision.Changed{Members: namesOf(members)}, nil
 }
 
 // wasRemoved reports whether name belonged to a member that has been removed.

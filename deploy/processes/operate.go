@@ -10,19 +10,8 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/supervision"
 )
-
-// Changed is the response to a command. It lists the affected members.
-type Changed struct {
-	Members []string `json:"members"`
-}
-
-// Selection is a request that identifies cluster members by selectors, such as "n1" or "leader".
-type Selection struct {
-	Targets []string `json:"targets"`
-	// Force removes nodes even if that costs the cluster its majority.
-	Force bool `json:"force,omitempty"`
-}
 
 // selectMembers returns the members that the selectors currently match.
 func (s *Supervisor) selectMembers(ctx context.Context, selectors []string) ([]*member, error) {
@@ -49,7 +38,7 @@ func (s *Supervisor) forEachSelected(ctx context.Context, selectors []string, do
 	if err != nil {
 		return nil, err
 	}
-	out, errs := Changed{}, make([]error, len(members))
+	out, errs := supervision.Changed{}, make([]error, len(members))
 	var doing sync.WaitGroup
 	for i, m := range members {
 		out.Members = append(out.Members, m.ID)
@@ -142,7 +131,7 @@ func (s *Supervisor) restartMember(ctx context.Context, m *member) error {
 
 // startStoppedMembers starts the members that don't run.
 func (s *Supervisor) startStoppedMembers(ctx context.Context) (any, error) {
-	out, errs := Changed{Members: []string{}}, []error(nil)
+	out, errs := supervision.Changed{Members: []string{}}, []error(nil)
 	var stopped []*member
 	for _, m := range s.listMembers() {
 		if !m.Running() {

@@ -6,26 +6,15 @@ import (
 	"slices"
 
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/supervision"
 )
 
-// Partition is a request to split the members into groups that can't reach each other. A single group is
-// cut off from all other members.
-type Partition struct {
-	// Groups lists the members of each group as selectors, such as "n1" or "leader".
-	Groups [][]string `json:"groups"`
-}
-
-// PartitionResult is the response to a Partition. It lists the groups by member name.
-type PartitionResult struct {
-	Groups [][]string `json:"groups"`
-}
-
 // partitionGroups separates the groups until healPartitions is called. Traffic between them is dropped silently.
-func (s *Supervisor) partitionGroups(ctx context.Context, p Partition) (any, error) {
+func (s *Supervisor) partitionGroups(ctx context.Context, p supervision.Partition) (any, error) {
 	if len(p.Groups) == 0 {
 		return nil, usageError("a partition needs a group of processes, such as: leader")
 	}
-	var out PartitionResult
+	var out supervision.PartitionResult
 	grouped := map[string]bool{}
 	for _, selectors := range p.Groups {
 		members, err := s.selectMembers(ctx, selectors)
@@ -77,7 +66,7 @@ func (s *Supervisor) arePartitioned(a, b []string) bool {
 	partitions := slices.Clone(s.partitions)
 	s.mu.Unlock()
 	a, b = slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b))
-	return slices.ContainsFunc(s.faults.List(), func(h Held) bool {
+	return slices.ContainsFunc(s.faults.List(), func(h supervision.Held) bool {
 		// Both lists of targets are sorted.
 		on, to := h.Fault.On, h.Fault.To
 		return slices.Contains(partitions, h.ID) &&
@@ -99,12 +88,7 @@ func (s *Supervisor) healPartitions(ctx context.Context) (any, error) {
 		}
 	}
 	if len(ids) == 0 {
-		return Healed{0}, nil
+		return supervision.Healed{}, nil
 	}
-	return Healed{len(ids)}, s.faults.Clear(ctx, ids...)
-}
-
-// Healed says how many faults have ended.
-type Healed struct {
-	Faults int `json:"faults"`
+	return supervision.Healed{Faults: len(ids)}, s.faults.Clear(ctx, ids...)
 }

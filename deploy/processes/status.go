@@ -11,6 +11,7 @@ import (
 	"github.com/posternhq/postern/internal/display/condition"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/sched"
+	"github.com/posternhq/postern/internal/supervision"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -21,11 +22,11 @@ type Status struct {
 	// directory.
 	DirFlag string `json:"dir_flag,omitempty"`
 	// Version is the newest version that a node knows, and Leader the node that leads.
-	Version   uint64          `json:"version"`
-	Leader    string          `json:"leader"`
-	Members   []MemberStatus  `json:"members"`
-	Faults    []Held          `json:"faults"`
-	Addresses setup.Addresses `json:"addresses"`
+	Version   uint64             `json:"version"`
+	Leader    string             `json:"leader"`
+	Members   []MemberStatus     `json:"members"`
+	Faults    []supervision.Held `json:"faults"`
+	Addresses setup.Addresses    `json:"addresses"`
 	// Experiment is the title of the running experiment.
 	Experiment string `json:"experiment,omitempty"`
 	// Condition is the interpretation that people are shown. A supervisor of an older release sends none.
@@ -119,7 +120,7 @@ func (s *Supervisor) Status(ctx context.Context) Status {
 		DirFlag:    DirFlag(s.cfg.Dir),
 		Addresses:  s.state.Addresses,
 		Members:    make([]MemberStatus, len(s.members)),
-		Faults:     []Held{},
+		Faults:     []supervision.Held{},
 		Experiment: s.experiments.runningTitle(),
 	}
 	members := slices.Clone(s.members)

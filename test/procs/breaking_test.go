@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/posternhq/postern/deploy/processes"
+	"github.com/posternhq/postern/internal/supervision"
 	"github.com/posternhq/postern/test/clusters"
 	"github.com/posternhq/postern/test/tenant"
 )
@@ -159,8 +159,8 @@ func TestFaults(t *testing.T) {
 		if err := hold.Start(); err != nil {
 			t.Fatal(err)
 		}
-		inForce := func() (faults []processes.Held) {
-			var answer struct{ Faults []processes.Held }
+		inForce := func() (faults []supervision.Held) {
+			var answer struct{ Faults []supervision.Held }
 			if err := json.Unmarshal([]byte(c.faults(t, "list", "-o", "json")), &answer); err != nil {
 				t.Fatal(err)
 			}

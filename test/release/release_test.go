@@ -116,7 +116,7 @@ func TestJSONMembers(t *testing.T) {
 	members := jsonMembers(t, root)
 	for _, member := range members {
 		dir, name, _ := strings.Cut(member, " ")
-		if former, moved := formerDirectories[dir]; moved {
+		for _, former := range formerDirectories[dir] {
 			members = append(members, former+" "+name)
 		}
 	}
@@ -124,10 +124,11 @@ func TestJSONMembers(t *testing.T) {
 }
 
 // formerDirectories maps a package to the directory in which earlier releases declared the package's JSON members.
-var formerDirectories = map[string]string{
-	"chaos/policybench":   "cmd/postern/policy",
-	"chaos/rollout":       "cmd/postern/api/rollout",
-	"chaos/traffic/bench": "cmd/postern/api",
+var formerDirectories = map[string][]string{
+	"chaos/policybench":    {"cmd/postern/policy"},
+	"chaos/rollout":        {"cmd/postern/api/rollout"},
+	"chaos/traffic/bench":  {"cmd/postern/api"},
+	"internal/supervision": {"deploy/processes", "chaos/lab", "cmd/postern/cluster"},
 }
 
 // checkNoneIsGone checks that current contains every line of the named file of each release.
@@ -162,7 +163,7 @@ func metrics(t *testing.T, dir string) []string {
 }
 
 // printingJSON lists the directories whose types commands print as JSON.
-var printingJSON = []string{"cmd/postern", "chaos", "deploy/processes", "deploy/setup", "internal/evidence"}
+var printingJSON = []string{"cmd/postern", "chaos", "deploy/processes", "deploy/setup", "internal/evidence", "internal/supervision"}
 
 // jsonMembers returns the names in the json tags of the code in a repository, each after its package's directory.
 func jsonMembers(t *testing.T, tree string) []string {

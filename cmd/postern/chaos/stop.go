@@ -2,10 +2,8 @@ package chaos
 
 import (
 	"context"
-	"net/http"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
-	"github.com/posternhq/postern/deploy/processes"
 )
 
 type stopCmd struct{ cli.Processes }
@@ -20,10 +18,8 @@ Example:
 }
 
 func (c *stopCmd) Run(ctx context.Context, g *cli.Globals) error {
-	var stopped processes.Experiment
-	if err := c.Call(
-		ctx, http.MethodPost, "/experiment/stop", processes.Experiment{StoppedBy: "postern chaos stop"}, &stopped,
-	); err != nil {
+	stopped, err := c.Supervisor().StopExperiment(ctx, "postern chaos stop")
+	if err != nil {
 		return err
 	}
 	return g.Done("%s stops", stopped.Title)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/deploy/processes"
+	"github.com/posternhq/postern/internal/supervision"
 )
 
 // Processes contains the --dir flag, which selects one of the local clusters that `postern cluster up` has
@@ -15,7 +16,10 @@ type Processes struct {
 	Dir string `env:"POSTERN_CLUSTER_DIR" help:"Directory of the cluster, with its data and logs. By default postern/cluster in the user's cache directory, so that the commands work from any directory." placeholder:"DIR" type:"path"`
 }
 
-// Call sends a command to the supervisor of the cluster, and decodes the answer.
+// Supervisor returns a client of the cluster's supervisor, whose errors suit a command.
+func (p *Processes) Supervisor() supervision.Client { return supervision.Client{Caller: p} }
+
+// Call implements supervision.Caller.
 func (p *Processes) Call(ctx context.Context, method, path string, in, out any) error {
 	client, err := processes.Find(p.Dir)
 	if err != nil {
@@ -44,7 +48,7 @@ func Misused(err error) error {
 }
 
 // PrintFaults prints the active faults of a cluster that `postern cluster` runs.
-func PrintFaults(g *Globals, faults []processes.Held) {
+func PrintFaults(g *Globals, faults []supervision.Held) {
 	rows := [][]string{{"FAULT", "ID", "LEFT"}}
 	for _, f := range faults {
 		left := "until cleared"

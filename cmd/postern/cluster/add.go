@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
-	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/supervision"
 )
 
 type addCmd struct {
@@ -25,8 +25,8 @@ Examples:
 }
 
 func (c *addCmd) Run(ctx context.Context, g *cli.Globals) error {
-	var changed processes.Changed
-	if err := c.Call(ctx, "POST", "/add", processes.Addition{Role: fault.Role(c.Role), Count: c.Count, AZs: c.AZs}, &changed); err != nil {
+	changed, err := c.Supervisor().AddMembers(ctx, supervision.Addition{Role: fault.Role(c.Role), Count: c.Count, AZs: c.AZs})
+	if err != nil {
 		return err
 	}
 	sayChanged(g, changed, "added")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/deploy/processes"
+	"github.com/posternhq/postern/internal/supervision"
 )
 
 type logsCmd struct {
@@ -66,8 +67,7 @@ func (c *logsCmd) names(ctx context.Context, state *processes.State) ([]string, 
 	if !slices.ContainsFunc(wanted, func(name string) bool { return !slices.Contains(known, name) }) {
 		return wanted, nil
 	}
-	var changed processes.Changed
-	err := c.Call(ctx, "POST", "/resolve", processes.Selection{Targets: wanted}, &changed)
+	changed, err := c.Supervisor().Apply(ctx, supervision.Resolve, wanted...)
 	return changed.Members, err
 }
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
-	"github.com/posternhq/postern/deploy/processes"
+	"github.com/posternhq/postern/internal/supervision"
 )
 
 type partitionCmd struct {
@@ -47,8 +47,8 @@ func groups(words []string) (out [][]string) {
 }
 
 func (c *partitionCmd) Run(ctx context.Context, g *cli.Globals) error {
-	var result processes.PartitionResult
-	if err := c.Call(ctx, "POST", "/partition", processes.Partition{Groups: groups(c.Groups)}, &result); err != nil {
+	result, err := c.Supervisor().Partition(ctx, groups(c.Groups)...)
+	if err != nil {
 		return err
 	}
 	if g.Output == "json" {
@@ -70,8 +70,8 @@ func (healCmd) Help() string {
 }
 
 func (c *healCmd) Run(ctx context.Context, g *cli.Globals) error {
-	var healed processes.Healed
-	if err := c.Call(ctx, "POST", "/heal", nil, &healed); err != nil {
+	healed, err := c.Supervisor().Heal(ctx)
+	if err != nil {
 		return err
 	}
 	switch {
@@ -82,17 +82,15 @@ func (c *healCmd) Run(ctx context.Context, g *cli.Globals) error {
 	default:
 		cli.Fprintln(g.Stdout, "healed")
 	}
-	var remaining struct {
-		Faults []processes.Held `json:"faults"`
-	}
 	// The partitions have ended, so a failure to list the other faults does not fail the command.
-	if g.Output != "json" && c.Call(ctx, "GET", "/faults", nil, &remaining) == nil {
-		printRemainingFaults(g.Stderr, remaining.Faults)
+	if g.Output != "json" {
+		remaining, _ := c.Supervisor().ListFaults(ctx)
+		printRemainingFaults(g.Stderr, remaining)
 	}
 	return nil
 }
 
-func printRemainingFaults(w io.Writer, faults []processes.Held) {
+func printRemainingFaults(w io.Writer, faults []supervision.Held) {
 	if len(faults) == 0 {
 		return
 	}

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/supervision"
 )
 
 func TestHealNamesRemainingFaults(t *testing.T) {
@@ -19,7 +19,7 @@ func TestHealNamesRemainingFaults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	printRemainingFaults(&out, []processes.Held{{Fault: f}})
+	printRemainingFaults(&out, []supervision.Held{{Fault: f}})
 	if got := out.String(); !strings.Contains(got, text) || !strings.Contains(got, "postern fault clear") {
 		t.Errorf("got %q, want the fault and the command that ends it", got)
 	}

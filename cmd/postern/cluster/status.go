@@ -40,7 +40,7 @@ With -o json, .members contains the last known versions, and .condition.members[
 func (c *statusCmd) Run(ctx context.Context, g *cli.Globals) error {
 	for {
 		var status processes.Status
-		if err := c.Call(ctx, "GET", "/status", nil, &status); err != nil {
+		if err := c.Supervisor().ReadStatus(ctx, &status); err != nil {
 			return err
 		}
 		if c.Watch && cli.IsTerminal(g.Stdout) && g.Output == "text" {

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
-	"github.com/posternhq/postern/deploy/processes"
+	"github.com/posternhq/postern/internal/supervision"
 )
 
 // targetFlags name the processes that a command is for.
@@ -41,21 +41,16 @@ func incomplete(list, next string) bool {
 }
 
 // change asks the supervisor to apply an operation to the targets, and prints the result.
-func (f *targetFlags) change(ctx context.Context, g *cli.Globals, path, done string) error {
-	return f.ask(ctx, g, path, done, processes.Selection{})
-}
-
-func (f *targetFlags) ask(ctx context.Context, g *cli.Globals, path, done string, selection processes.Selection) error {
-	selection.Targets = selectors(f.Targets)
-	var changed processes.Changed
-	if err := f.Call(ctx, "POST", path, selection, &changed); err != nil {
+func (f *targetFlags) change(ctx context.Context, g *cli.Globals, operation supervision.Operation, done string) error {
+	changed, err := f.Supervisor().Apply(ctx, operation, selectors(f.Targets)...)
+	if err != nil {
 		return err
 	}
 	sayChanged(g, changed, done)
 	return nil
 }
 
-func sayChanged(g *cli.Globals, changed processes.Changed, done string) {
+func sayChanged(g *cli.Globals, changed supervision.Changed, done string) {
 	if g.Output == "json" {
 		cli.JSON(g.Stdout, changed)
 		return
@@ -70,7 +65,7 @@ func (killCmd) Help() string {
 }
 
 func (c *killCmd) Run(ctx context.Context, g *cli.Globals) error {
-	return c.change(ctx, g, "/kill", "killed")
+	return c.change(ctx, g, supervision.Kill, "killed")
 }
 
 type pauseCmd struct{ targetFlags }
@@ -80,7 +75,7 @@ func (pauseCmd) Help() string {
 }
 
 func (c *pauseCmd) Run(ctx context.Context, g *cli.Globals) error {
-	return c.change(ctx, g, "/pause", "paused")
+	return c.change(ctx, g, supervision.Pause, "paused")
 }
 
 type resumeCmd struct{ targetFlags }
@@ -88,7 +83,7 @@ type resumeCmd struct{ targetFlags }
 func (resumeCmd) Help() string { return "Example:\n  postern cluster resume all" }
 
 func (c *resumeCmd) Run(ctx context.Context, g *cli.Globals) error {
-	return c.change(ctx, g, "/resume", "resumed")
+	return c.change(ctx, g, supervision.Resume, "resumed")
 }
 
 type restartCmd struct{ targetFlags }
@@ -98,7 +93,7 @@ func (restartCmd) Help() string {
 }
 
 func (c *restartCmd) Run(ctx context.Context, g *cli.Globals) error {
-	return c.change(ctx, g, "/restart", "restarted")
+	return c.change(ctx, g, supervision.Restart, "restarted")
 }
 
 type removeCmd struct {
@@ -117,5 +112,10 @@ Example:
 }
 
 func (c *removeCmd) Run(ctx context.Context, g *cli.Globals) error {
-	return c.ask(ctx, g, "/remove", "removed", processes.Selection{Force: c.Force})
+	changed, err := c.Supervisor().RemoveMembers(ctx, supervision.Selection{Targets: selectors(c.Targets), Force: c.Force})
+	if err != nil {
+		return err
+	}
+	sayChanged(g, changed, "removed")
+	return nil
 }

@@ -207,8 +207,8 @@ func (c *upCmd) again(ctx context.Context, g *cli.Globals, running *processes.Cl
 	if err := cmp.Or(layout.Agrees(running.State), layout.Differs(running.State)); err != nil {
 		return cli.Misused(err)
 	}
-	var changed processes.Changed
-	if err := running.Call(ctx, "POST", "/start", nil, &changed); err != nil {
+	changed, err := running.StartExited(ctx)
+	if err != nil {
 		return cli.Misused(err)
 	}
 	title := "The cluster runs already."
@@ -216,7 +216,7 @@ func (c *upCmd) again(ctx context.Context, g *cli.Globals, running *processes.Cl
 		title = "The cluster runs again. Started: " + strings.Join(changed.Members, ", ")
 	}
 	var status processes.Status
-	if err := running.Call(ctx, "GET", "/status", nil, &status); err != nil {
+	if err := running.ReadStatus(ctx, &status); err != nil {
 		return cli.Misused(err)
 	}
 	for _, m := range status.Members {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net/http"
 	"os/exec"
 	"slices"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/sched"
+	"github.com/posternhq/postern/internal/supervision"
 )
 
 type addCmd struct {
@@ -143,7 +143,7 @@ func (c *addCmd) Run(ctx context.Context, g *cli.Globals) error {
 		}
 	}
 	supervisor, supervised, err := c.supervisor()
-	var added processes.Held
+	var added supervision.Held
 	var held lasting
 	switch {
 	case !supervised && wanted.Recorded():
@@ -196,14 +196,14 @@ type lasting interface {
 // impose asks a supervisor to inject a fault.
 func (c *addCmd) impose(
 	ctx context.Context, g *cli.Globals, client *processes.Client, wanted fault.Fault,
-) (processes.Held, lasting, error) {
-	request := processes.Wanted{Fault: wanted}
+) (supervision.Held, lasting, error) {
+	request := supervision.Wanted{Fault: wanted}
 	if c.For != nil {
 		request.ForMS = c.For.Milliseconds()
 	}
-	var added processes.Added
-	if err := client.Call(ctx, http.MethodPost, "/faults", request, &added); err != nil {
-		return processes.Held{}, nil, cli.Misused(err)
+	added, err := client.AddFault(ctx, request)
+	if err != nil {
+		return supervision.Held{}, nil, cli.Misused(err)
 	}
 	for _, name := range slices.Sorted(maps.Keys(added.Silent)) {
 		cli.Fprintf(g.Stderr, "%s has not confirmed the fault: %s\n", name, added.Silent[name])
@@ -214,7 +214,7 @@ func (c *addCmd) impose(
 // holder renews the lease of a fault, which the supervisor would otherwise end.
 type holder struct {
 	client *processes.Client
-	fault  processes.Held
+	fault  supervision.Held
 }
 
 // during renews the fault while do runs. The context of do ends when the fault does.
@@ -227,7 +227,7 @@ func (h holder) during(ctx context.Context, do func(context.Context) error) erro
 			if !sched.Sleep(ctx, fault.Renew) {
 				return
 			}
-			err := h.client.Call(ctx, http.MethodPut, "/faults/"+h.fault.ID, processes.Wanted{}, nil)
+			err := h.client.RenewFault(ctx, h.fault.ID, fault.Lease)
 			refused, _ := errors.AsType[*processes.ControlError](err)
 			switch {
 			case err == nil:
@@ -247,5 +247,6 @@ func (h holder) during(ctx context.Context, do func(context.Context) error) erro
 	// Do not wait longer than the lease, after which an unresponsive process ends the fault itself.
 	ending, stop := context.WithTimeout(context.WithoutCancel(ctx), fault.Lease)
 	defer stop()
-	return errors.Join(err, h.client.Call(ending, http.MethodDelete, "/faults", processes.Unwanted{IDs: []string{h.fault.ID}}, nil))
+	_, clearErr := h.client.ClearFaults(ending, supervision.Unwanted{IDs: []string{h.fault.ID}})
+	return errors.Join(err, clearErr)
 }

@@ -3,7 +3,6 @@ package fault
 import (
 	"context"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -11,8 +10,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
-	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/supervision"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -30,9 +29,9 @@ func (c *listCmd) Run(ctx context.Context, g *cli.Globals) error {
 		return err
 	}
 	var answer struct {
-		Faults []processes.Held `json:"faults"`
+		Faults []supervision.Held `json:"faults"`
 	}
-	if err := client.Call(ctx, http.MethodGet, "/faults", nil, &answer); err != nil {
+	if answer.Faults, err = client.ListFaults(ctx); err != nil {
 		return err
 	}
 	c.API = []string{"http://" + client.State.Addresses.API}
@@ -50,7 +49,7 @@ func (c *listCmd) Run(ctx context.Context, g *cli.Globals) error {
 
 // otherOutages returns the outages that were added without the supervisor, as those of a sweep are. It returns none if no
 // node answers in time, because the supervisor's faults must be listed even then.
-func (c *listCmd) otherOutages(ctx context.Context, known []processes.Held) (others []processes.Held) {
+func (c *listCmd) otherOutages(ctx context.Context, known []supervision.Held) (others []supervision.Held) {
 	client, closeConn, err := c.control()
 	if err != nil {
 		return nil
@@ -61,9 +60,9 @@ func (c *listCmd) otherOutages(ctx context.Context, known []processes.Held) (oth
 	stored, _ := client.ListDnsFaults(ctx, &adminv1.ListDnsFaultsRequest{})
 	for _, r := range stored.GetFaults() {
 		f, ok := fault.Recorded(r)
-		isSame := func(h processes.Held) bool { return h.Fault.IsOutage() && h.Fault.OutageID() == r.GetId() }
+		isSame := func(h supervision.Held) bool { return h.Fault.IsOutage() && h.Fault.OutageID() == r.GetId() }
 		if ok && f.IsOutage() && !slices.ContainsFunc(known, isSame) {
-			others = append(others, processes.Held{ID: r.GetId(), Fault: f, Left: time.Duration(r.GetOutageLeftMs()) * time.Millisecond})
+			others = append(others, supervision.Held{ID: r.GetId(), Fault: f, Left: time.Duration(r.GetOutageLeftMs()) * time.Millisecond})
 		}
 	}
 	return others
@@ -93,8 +92,8 @@ func (c *clearCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err != nil {
 		return err
 	}
-	var cleared processes.Cleared
-	if err := client.Call(ctx, http.MethodDelete, "/faults", processes.Unwanted{IDs: c.IDs}, &cleared); err != nil {
+	cleared, err := client.ClearFaults(ctx, supervision.Unwanted{IDs: c.IDs})
+	if err != nil {
 		return cli.Misused(err)
 	}
 	// Also clear the DNS and endpoint faults that the control plane still stores. They were set without the
@@ -111,7 +110,7 @@ func (c *clearCmd) Run(ctx context.Context, g *cli.Globals) error {
 	}
 	if g.Output == "json" {
 		cli.JSON(g.Stdout, struct {
-			processes.Cleared
+			supervision.Cleared
 			Records []recorded `json:"records,omitempty"`
 		}{cleared, records})
 	} else {

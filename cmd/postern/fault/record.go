@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
-	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/supervision"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -24,9 +24,9 @@ type record struct {
 
 // record injects a DNS or endpoint fault by storing it in the control plane. The fault lasts for --for,
 // measured on the DNS clock, or else until it is cleared.
-func (c *addCmd) record(ctx context.Context, client adminv1.AdminClient, wanted fault.Fault) (processes.Held, lasting, error) {
+func (c *addCmd) record(ctx context.Context, client adminv1.AdminClient, wanted fault.Fault) (supervision.Held, lasting, error) {
 	request := fault.Record(wanted)
-	held := processes.Held{Fault: wanted, Renewed: c.For == nil}
+	held := supervision.Held{Fault: wanted, Renewed: c.For == nil}
 	if c.For != nil {
 		held.Left, request.DurationMs = *c.For, c.For.Milliseconds()
 	}

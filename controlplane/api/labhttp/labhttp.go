@@ -19,6 +19,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/faults"
+	"github.com/posternhq/postern/internal/supervision"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -35,7 +36,7 @@ type Routes struct {
 	// Wait calls Admin.Wait on behalf of the context's caller, and returns the final message.
 	Wait func(context.Context, *adminv1.WaitRequest) (*adminv1.WaitResponse, error)
 	// Supervisor is as in faults.Cluster.
-	Supervisor faults.Supervisor
+	Supervisor supervision.Caller
 }
 
 // Response is a status code, and a value to send as JSON.

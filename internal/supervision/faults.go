@@ -1,0 +1,130 @@
+package supervision
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"time"
+
+	"github.com/posternhq/postern/internal/fault"
+)
+
+// Held describes an active fault.
+type Held struct {
+	ID string
+	// Fault is the fault, with its role selectors resolved to member names.
+	Fault fault.Fault
+	// Left is how long the fault lasts unless it is renewed; 0 if it has no end.
+	Left time.Duration
+	// Renewed means that a command renews the fault as long as it runs.
+	Renewed bool
+	// Hits is the number of operations that the fault has affected. It can be up to fault.Renew old while the
+	// fault is active, and lacks the last hits in a process that was killed.
+	Hits int64
+}
+
+type heldJSON struct {
+	ID      string      `json:"id"`
+	Fault   fault.Fault `json:"fault"`
+	LeftMS  int64       `json:"left_ms,omitempty"`
+	Renewed bool        `json:"renewed,omitempty"`
+	Hits    int64       `json:"hits,omitempty"`
+}
+
+// MarshalJSON implements json.Marshaler.
+func (h Held) MarshalJSON() ([]byte, error) {
+	return json.Marshal(heldJSON{h.ID, h.Fault, h.Left.Milliseconds(), h.Renewed, h.Hits})
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (h *Held) UnmarshalJSON(text []byte) error {
+	var v heldJSON
+	err := json.Unmarshal(text, &v)
+	*h = Held{v.ID, v.Fault, time.Duration(v.LeftMS) * time.Millisecond, v.Renewed, v.Hits}
+	return err
+}
+
+// Wanted is a request to add a fault or to extend it.
+type Wanted struct {
+	Fault fault.Fault `json:"fault,omitzero"`
+	// ForMS is how long the fault lasts unless it is renewed; 0 means fault.Lease.
+	ForMS int64 `json:"for_ms,omitempty"`
+	// UntilCleared adds a fault that does not expire, regardless of ForMS.
+	UntilCleared bool `json:"until_cleared,omitempty"`
+	// ConfirmTimeoutMS is how long to keep asking the processes that have not confirmed the fault; 0 means to ask once.
+	ConfirmTimeoutMS int64 `json:"patience_ms,omitempty"`
+}
+
+// Unwanted is a request to end faults. Without IDs, it ends all faults.
+type Unwanted struct {
+	IDs []string `json:"ids,omitempty"`
+	// ConfirmTimeoutMS is as in Wanted.
+	ConfirmTimeoutMS int64 `json:"patience_ms,omitempty"`
+}
+
+// Added is the response to adding a fault.
+type Added struct {
+	Fault Held `json:"fault"`
+	// Silent maps each process that has not confirmed the fault to the reason.
+	Silent map[string]string `json:"silent,omitempty"`
+}
+
+// Cleared is the response to ending faults.
+type Cleared struct {
+	Cleared []Held `json:"cleared"`
+	// Clean lists the processes that have confirmed that the faults are gone. Silent maps each process that
+	// has not confirmed to the reason. In such a process, the faults expire by themselves within
+	// fault.Lease.
+	Clean  []string          `json:"clean"`
+	Silent map[string]string `json:"silent,omitempty"`
+	// Lapsed lists the processes in which one of the faults may have expired early, because a renewal came too late.
+	Lapsed []string `json:"lapsed,omitempty"`
+}
+
+// Partition is a request to split the members into groups that can't reach each other. A single group is
+// cut off from all other members.
+type Partition struct {
+	// Groups lists the members of each group as selectors, such as "n1" or "leader".
+	Groups [][]string `json:"groups"`
+}
+
+// PartitionResult is the response to a Partition. It lists the groups by member name.
+type PartitionResult struct {
+	Groups [][]string `json:"groups"`
+}
+
+// Healed says how many faults have ended.
+type Healed struct {
+	Faults int `json:"faults"`
+}
+
+// AddFault injects a fault.
+func (c Client) AddFault(ctx context.Context, wanted Wanted) (Added, error) {
+	return call[Added](ctx, c, http.MethodPost, "/faults", wanted)
+}
+
+// RenewFault makes a fault last for the given time from now.
+func (c Client) RenewFault(ctx context.Context, id string, lease time.Duration) error {
+	return c.Call(ctx, http.MethodPut, "/faults/"+id, Wanted{ForMS: lease.Milliseconds()}, nil)
+}
+
+// ClearFaults ends faults.
+func (c Client) ClearFaults(ctx context.Context, unwanted Unwanted) (Cleared, error) {
+	return call[Cleared](ctx, c, http.MethodDelete, "/faults", unwanted)
+}
+
+// ListFaults returns the active faults.
+func (c Client) ListFaults(ctx context.Context) ([]Held, error) {
+	response, err := call[struct{ Faults []Held }](ctx, c, http.MethodGet, "/faults", nil)
+	return response.Faults, err
+}
+
+// Partition cuts groups of members off from each other.
+func (c Client) Partition(ctx context.Context, groups ...[]string) (PartitionResult, error) {
+	return call[PartitionResult](ctx, c, http.MethodPost, "/partition", Partition{Groups: groups})
+}
+
+// Heal ends all partitions.
+func (c Client) Heal(ctx context.Context) (Healed, error) {
+	return call[Healed](ctx, c, http.MethodPost, "/heal", nil)
+}
