@@ -118,6 +118,8 @@ type Run struct {
 	bounds []any
 	// worstReading is set if a probe of the user's requests may have missed its tolerance, depending on who sent them.
 	worstReading *float64
+	// rejects applies the tolerance of a measurement. It is nil for other activities.
+	rejects func(value float64) bool
 	// startedAt is the start time, with a monotonic clock reading.
 	startedAt time.Time
 }
@@ -130,6 +132,9 @@ func (r *Run) WorstReading() (result float64, ok bool) {
 	}
 	return *r.worstReading, true
 }
+
+// WouldMiss reports whether another result of a measurement would miss its tolerance.
+func (r *Run) WouldMiss(value float64) bool { return r.rejects != nil && r.rejects(value) }
 
 // Name returns the activity's name.
 func (r *Run) Name() string { return r.name }

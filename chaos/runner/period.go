@@ -35,6 +35,7 @@ type gauge func(calls.Window) (float64, error)
 // measureProbe returns the value of a probe of errors, latency, staleness or the recovery of requests.
 func (r *execution) measureProbe(ctx context.Context, phase Phase, a *experiment.Activity, out *Run) (any, error) {
 	p := a.Provider.Postern
+	out.rejects = func(value float64) bool { return r.rejects(a.Tolerance, value) }
 	read := func(w calls.Window) (float64, error) {
 		if p.Staleness != nil {
 			return r.measureStaleness(ctx, p, w, a.Tolerance)

@@ -26,6 +26,8 @@ type cluster struct {
 	recorder *recorder
 	// nodes contains the names of the nodes.
 	nodes []string
+	// heartbeatTimeout is the setting from which a starting node derives all its Raft timeouts.
+	heartbeatTimeout time.Duration
 	// maxStaleness has an entry for each edge with a staleness bound.
 	maxStaleness experiment.StalenessBounds
 	// activeFaults contains the active faults, by ID.
@@ -60,6 +62,7 @@ type member struct {
 
 func newCluster(w *world, nodes, edges, dns int) *cluster {
 	l := &cluster{world: w, network: newNetwork(w), byName: map[string]*member{}, activeFaults: map[int]*activeFault{}}
+	l.heartbeatTimeout = defaultHeartbeatTimeout
 	l.network.countHits = l.countHits
 	add := func(m *member) {
 		if m.disk != nil {
@@ -167,12 +170,6 @@ func (l *cluster) kill(m *member) {
 	}
 	delete(l.network.processes, m.name)
 	l.network.resetConnsOf(p)
-	for _, other := range l.members {
-		if other.consensus != nil {
-			c := other.consensus
-			l.world.scheduleAfter(maxLatency, other.process, func() { c.handlePeerExit(m.name) })
-		}
-	}
 }
 
 // shutdown kills all processes, so that no task is leaked.

@@ -54,17 +54,11 @@ func (d *dataDir) hasFault(effect fault.Effect) bool {
 	return slices.ContainsFunc(d.faults, func(f fault.Fault) bool { return f.Effect == effect })
 }
 
-// applyFaults waits while the disk is slow or hangs.
+// applyFaults waits while the disk hangs.
 func (d *dataDir) applyFaults(writes bool) error {
 	for d.hasFault(fault.Hang) {
 		d.countHit(fault.Hang)
 		sleep(d.p, 50*time.Millisecond)
-	}
-	for _, f := range d.faults {
-		if f.Effect == fault.Slow {
-			d.countHit(fault.Slow)
-			sleep(d.p, f.Time)
-		}
 	}
 	if writes && d.hasFault(fault.Full) {
 		d.countHit(fault.Full)
@@ -169,6 +163,12 @@ func (o openFile) Size() (int64, error) { return int64(len(o.data)), nil }
 func (o openFile) Sync() error {
 	if err := o.dir.applyFaults(false); err != nil {
 		return err
+	}
+	for _, f := range o.dir.faults {
+		if f.Effect == fault.Slow {
+			o.dir.countHit(fault.Slow)
+			sleep(o.dir.p, f.Time)
+		}
 	}
 	o.synced = len(o.data)
 	return nil

@@ -21,6 +21,8 @@ type disk struct {
 	durable persistentState
 	pending []pendingWrite
 	syncing bool
+	// syncEnd is the end of the sync in progress, or nil.
+	syncEnd *event
 	// hung contains the operations that continue when the disk stops hanging.
 	hung []func()
 }
@@ -74,7 +76,7 @@ func (d *disk) save(p *process, change func(s *persistentState), done func()) {
 	d.sync(p)
 }
 
-// sync makes all pending writes durable in one batch.
+// sync makes the oldest pending write durable.
 func (d *disk) sync(p *process) {
 	if d.syncing || len(d.pending) == 0 {
 		return
@@ -92,8 +94,8 @@ func (d *disk) sync(p *process) {
 			took += f.Time
 		}
 	}
-	batch := len(d.pending)
-	p.world.scheduleAfter(took, p, func() {
+	d.syncEnd = p.world.scheduleAfter(took, p, func() {
+		d.syncEnd = nil
 		if d.isHung() {
 			d.countHit(fault.Hang)
 			d.hung = append(d.hung, func() { d.syncing = false; d.sync(p) })
@@ -110,22 +112,24 @@ func (d *disk) sync(p *process) {
 			p.world.scheduleAfter(100*time.Millisecond, p, func() { d.syncing = false; d.sync(p) })
 			return
 		}
-		writes := slices.Clone(d.pending[:batch])
-		d.pending = d.pending[batch:]
+		w := d.pending[0]
+		d.pending = d.pending[1:]
 		d.syncing = false
-		for _, w := range writes {
-			w.change(&d.durable)
-		}
-		for _, w := range writes {
-			w.done()
-		}
+		w.change(&d.durable)
+		w.done()
 		d.sync(p)
 	})
 }
 
 // setFaults updates the disk after its faults have changed.
 func (d *disk) setFaults(p *process, faults []fault.Fault) {
+	wasSlow := d.hasFault(fault.Slow)
 	d.faults = faults
+	if end := d.syncEnd; end != nil && end.at > p.world.steady && wasSlow && !d.hasFault(fault.Slow) {
+		// A slow sync ends with its fault.
+		d.syncEnd = p.world.scheduleAfter(0, p, end.do)
+		end.do = nil
+	}
 	if d.isHung() {
 		return
 	}
@@ -144,6 +148,7 @@ func (d *disk) crash(p *process) {
 		}
 	}
 	d.pending = nil
+	d.syncEnd = nil
 	d.syncing = false
 	d.hung = nil
 }

@@ -2,198 +2,216 @@ package sim
 
 import (
 	"cmp"
+	"slices"
 	"time"
 )
 
+// resetElectionTimer schedules the next check for a leader. As in hashicorp/raft, a heartbeat does not reset the timer, so a
+// follower notices a silent leader after one to three timeouts.
+func (c *raftNode) resetElectionTimer() {
+	var timer *event
+	expire := func() {
+		if c.electionTimer == timer {
+			c.handleElectionTimeout()
+		}
+	}
+	timer = c.p.world.scheduleAfter(c.randomize(c.timeout), c.p, func() { c.inMainLoop(expire) })
+	c.electionTimer = timer
+}
+
 func (c *raftNode) handleElectionTimeout() {
-	c.electionTimer = nil
 	if c.role == roleLeader {
 		return
 	}
-	c.setRole(roleFollower, "")
-	c.resetElectionTimer(c.randomElectionTimeout())
-	if c.disk.isFull() || c.diskStalled() {
+	c.resetElectionTimer()
+	if c.p.world.steady-c.lastLeaderContact < c.timeout {
 		return
 	}
-	c.preVoting, c.votes = true, map[string]bool{c.id: true}
-	c.requestVotes(true)
-	c.tallyVotes()
+	c.setRole(roleFollower, "")
+	if c.disk.isFull() {
+		return
+	}
+	c.preVoting = true
+	c.votes = map[string]bool{}
+	c.requestVotes(c.peers, true, c.term+1)
+	c.handleVoteGranted(c.id, true, c.term+1)
 }
 
 // requestVotes requests votes, or pre-votes if pre is true.
-func (c *raftNode) requestVotes(pre bool) {
-	term := c.term
-	last := c.lastIndex()
-	lastTerm := c.termOf(last)
-	if pre {
-		term++
-	}
-	for _, id := range c.peers {
-		c.send(id, headerBytes, func(to *raftNode) { to.handleVoteRequest(c, pre, term, last, lastTerm) })
-	}
-}
-
-// send delivers a request, for which this node must be able to connect to the other node.
-func (c *raftNode) send(id string, bytes int, do func(to *raftNode)) {
-	if !c.cluster.network.hitsFirewall(c.id, id) {
-		c.deliver(id, bytes, do)
-	}
-}
-
-// deliver calls do on another node, if the request or response arrives.
-func (c *raftNode) deliver(id string, bytes int, do func(to *raftNode)) {
-	if c.isolated {
-		return
-	}
-	m := c.cluster.runningMember(id)
-	if m == nil || m.consensus == nil {
-		return
-	}
-	to := m.consensus
-	c.cluster.network.send(c.p, to.p, bytes, func() {
-		if !to.isolated {
-			do(to)
+func (c *raftNode) requestVotes(peers []string, pre bool, term uint64) {
+	request := voteRequest{candidate: c.id, pre: pre, term: term, lastIndex: c.lastIndex(), lastTerm: c.termOf(c.lastIndex())}
+	serve := func(to *raftNode, reply func(func())) {
+		respond := func(granted bool) {
+			theirs := to.term
+			reply(func() {
+				if granted {
+					c.inMainLoop(func() { c.handleVoteGranted(to.id, pre, term) })
+				} else if theirs > term {
+					c.maybeAdoptTerm(theirs)
+				}
+			})
 		}
+		to.inMainLoop(func() { to.handleVoteRequest(request, respond) })
+	}
+	for _, id := range peers {
+		c.call(id, headerBytes, serve, func() {})
+	}
+}
+
+type voteRequest struct {
+	candidate                 string
+	pre                       bool
+	term, lastTerm, lastIndex uint64
+}
+
+// compareLog returns a positive number if this node's log is more up to date than a log with the given end.
+func (c *raftNode) compareLog(lastTerm, lastIndex uint64) int {
+	return cmp.Or(cmp.Compare(c.termOf(c.lastIndex()), lastTerm), cmp.Compare(c.lastIndex(), lastIndex))
+}
+
+func (c *raftNode) handleVoteRequest(r voteRequest, respond func(granted bool)) {
+	isEligible := r.term >= c.term && c.compareLog(r.lastTerm, r.lastIndex) <= 0
+	if r.pre {
+		// A node supports no other candidate until its own timer has found the leader silent.
+		respond(isEligible && (c.leader == "" || c.leader == r.candidate))
+		return
+	}
+	c.maybeAdoptTerm(r.term)
+	if !isEligible || c.vote != "" && c.vote != r.candidate || c.disk.isFull() {
+		respond(false)
+		return
+	}
+	c.persistVote(r.candidate, func() {
+		c.lastLeaderContact = c.p.world.steady
+		respond(c.term == r.term)
 	})
 }
 
-func (c *raftNode) handleVoteRequest(from *raftNode, pre bool, term, last, lastTerm uint64) {
-	current := cmp.Compare(lastTerm, c.termOf(c.lastIndex()))
-	upToDate := current > 0 || current == 0 && last >= c.lastIndex()
-	if pre {
-		// A node that is in contact with a leader votes for no other candidate.
-		lost := c.role != roleLeader && (c.leader == "" || c.p.world.steady-c.lastLeaderContact > heartbeatTimeout/2)
-		if lost && upToDate && term > c.term {
-			c.deliver(from.id, headerBytes, func(to *raftNode) { to.handleVoteGranted(c.id, true, term) })
-		}
-		return
-	}
-	c.maybeAdoptTerm(term)
-	if term < c.term || !upToDate || c.vote != "" && c.vote != from.id || c.disk.isFull() {
-		return
-	}
-	c.resetElectionTimer(c.randomElectionTimeout())
-	c.persist(func(s *persistentState) { s.vote = from.id }, func() {
-		if c.term == term {
-			c.deliver(from.id, headerBytes, func(to *raftNode) { to.handleVoteGranted(c.id, false, term) })
-		}
-	})
+// persistVote takes two disk writes, as raft stores a vote under two keys. The vote is valid after the second write.
+func (c *raftNode) persistVote(candidate string, then func()) {
+	c.persist(func(*persistentState) {}, func() {})
+	c.persist(func(s *persistentState) { s.vote = candidate }, then)
 }
 
+// handleVoteGranted counts a vote. A majority of pre-votes starts the election, and a majority of votes wins it.
 func (c *raftNode) handleVoteGranted(by string, pre bool, term uint64) {
-	switch {
-	case pre && c.preVoting && term == c.term+1, !pre && c.role == roleCandidate && term == c.term:
-		c.votes[by] = true
-		c.tallyVotes()
+	isCurrent := pre && c.preVoting && term == c.term+1 || !pre && c.role == roleCandidate && term == c.term
+	if !isCurrent {
+		return
 	}
-}
-
-// tallyVotes checks whether a majority has voted. After the pre-vote, the node then starts the real election;
-// after the election, it becomes the leader.
-func (c *raftNode) tallyVotes() {
+	c.votes[by] = true
 	switch {
 	case !c.isMajority(len(c.votes)):
-	case c.preVoting:
+	case pre:
+		c.resetElectionTimer()
 		c.startElection()
-	case c.role == roleCandidate:
+	default:
 		c.becomeLeader()
 	}
 }
 
+// startElection goes through the voters in order, as raft does. The later voters are thus asked only after this node has
+// stored its own vote.
 func (c *raftNode) startElection() {
 	c.preVoting = false
 	c.votes = map[string]bool{}
 	c.setRole(roleCandidate, "")
 	term := c.term + 1
-	c.persist(func(s *persistentState) { s.term, s.vote = term, c.id }, func() {
-		if c.role != roleCandidate || c.term != term {
-			return
-		}
-		c.votes[c.id] = true
-		c.requestVotes(false)
-		c.tallyVotes()
+	position := slices.Index(c.cluster.nodes, c.id)
+	c.persist(func(s *persistentState) { s.term, s.vote = term, "" }, func() { c.requestVotes(c.peers[:position], false, term) })
+	c.persistVote(c.id, func() {
+		c.requestVotes(c.peers[position:], false, term)
+		c.handleVoteGranted(c.id, false, term)
 	})
 }
 
 func (c *raftNode) becomeLeader() {
 	c.nextIndex = map[string]uint64{}
 	c.matchIndex = map[string]uint64{}
-	c.sending = map[string]bool{}
+	c.sending = map[lane]bool{}
 	c.ackedRound, c.lastContact = map[string]uint64{}, map[string]time.Duration{}
 	for _, id := range c.peers {
 		c.nextIndex[id], c.lastContact[id] = c.lastIndex()+1, c.p.world.steady
+		c.scheduleHeartbeat(id, c.term, 0)
 	}
+	c.syncedIndex = c.lastIndex()
 	c.lastCallable = c.p.world.steady
 	c.setRole(roleLeader, c.id)
-	c.termStartIndex = c.lastIndex() + 1
+	// Raft writes an empty entry, and package cluster adds a barrier.
 	c.appendEntry(nil)
-	c.tickHeartbeat(c.term)
+	c.appendEntry(nil)
+	c.barrierIndex = c.lastIndex()
+	c.checkLeadership(c.term)
 }
 
-// tickHeartbeat sends heartbeats as long as this node leads in the term.
-func (c *raftNode) tickHeartbeat(term uint64) {
-	if c.role != roleLeader || c.term != term {
+func (c *raftNode) leadsTerm(term uint64) bool { return c.role == roleLeader && c.term == term }
+
+func (c *raftNode) stepDown() {
+	c.setRole(roleFollower, "")
+	c.resetElectionTimer()
+}
+
+// checkLeadership makes the leader step down once it has lost its majority or its disk.
+func (c *raftNode) checkLeadership(term uint64) {
+	if !c.leadsTerm(term) {
 		return
 	}
 	heard := 1
 	for _, id := range c.peers {
-		if c.p.world.steady-c.lastContact[id] < heartbeatTimeout {
+		if c.p.world.steady-c.lastContact[id] < c.timeout {
 			heard++
 		}
 	}
-	if c.isolated = c.diskStalled(); c.isolated || !c.isMajority(heard) || c.disk.isFull() && len(c.peers) > 0 {
-		c.setRole(roleFollower, "")
-		c.resetElectionTimer(2 * c.randomElectionTimeout())
+	if c.diskStalled() {
+		c.isolate()
+	}
+	if c.isolated || !c.isMajority(heard) || c.disk.isFull() && len(c.peers) > 0 {
+		c.stepDown()
 		return
 	}
-	c.broadcastHeartbeat()
 	c.yieldIfUncallable()
-	c.p.world.scheduleAfter(heartbeatInterval, c.p, func() { c.tickHeartbeat(term) })
+	c.p.world.scheduleAfter(c.timeout/10, c.p, func() { c.checkLeadership(term) })
 }
 
-// broadcastHeartbeat begins a round of heartbeats, and returns its number.
-func (c *raftNode) broadcastHeartbeat() uint64 {
-	c.round++
-	round, term := c.round, c.term
-	for _, id := range c.peers {
-		commit := min(c.commitIndex, c.matchIndex[id])
-		c.send(id, headerBytes, func(to *raftNode) { to.handleHeartbeat(c, term, round, commit) })
+// scheduleHeartbeat keeps sending heartbeats to a peer. Each waits for the response to the one before, so a long round trip can
+// cost a leader its majority.
+func (c *raftNode) scheduleHeartbeat(id string, term uint64, backoff time.Duration) {
+	next := func(ok bool) {
+		if !ok {
+			c.scheduleHeartbeat(id, term, min(max(2*backoff, minBackoff), c.timeout/2))
+			return
+		}
+		c.maybeSendAppend(id)
+		c.scheduleHeartbeat(id, term, 0)
 	}
-	return round
-}
-
-func (c *raftNode) handleHeartbeat(from *raftNode, term, round, commit uint64) {
-	if !c.maybeFollowLeader(from, term) {
-		return
-	}
-	c.commitAndApply(min(commit, c.lastIndex()))
-	c.deliver(from.id, headerBytes, func(to *raftNode) {
-		if to.role == roleLeader && to.term == term {
-			to.ackedRound[c.id] = max(to.ackedRound[c.id], round)
-			to.recordPeerContact(c.id)
-			to.maybeSendAppend(c.id)
+	c.p.world.scheduleAfter(backoff+c.randomize(c.timeout/10), c.p, func() {
+		if c.leadsTerm(term) {
+			c.sendHeartbeat(lane{id, forHeartbeats}, next)
 		}
 	})
 }
 
-func (c *raftNode) recordPeerContact(by string) {
-	c.lastContact[by] = c.p.world.steady
-	close(c.roundAcked)
-	c.roundAcked = make(chan struct{})
+// sendHeartbeat sends a request without entries, which also announces the last commit.
+func (c *raftNode) sendHeartbeat(l lane, done func(ok bool)) {
+	commit, commitTerm := c.commitIndex, c.termOf(c.commitIndex)
+	serve := func(to *raftNode, respond func()) {
+		if commit > to.commitIndex && to.hasEntry(commit, commitTerm) {
+			to.inMainLoop(func() { to.commitAndApply(commit) })
+		}
+		respond()
+	}
+	c.callFollower(l, headerBytes, serve, done)
 }
 
-// maybeFollowLeader handles a message from a leader, and makes this node its follower. If the leader's term is
-// outdated, maybeFollowLeader sends it the current term instead and returns false.
+// maybeFollowLeader makes this node the follower of a message's sender. It returns false if the message's term is outdated.
 func (c *raftNode) maybeFollowLeader(from *raftNode, term uint64) bool {
 	c.maybeAdoptTerm(term)
 	if term < c.term {
-		newer := c.term
-		c.deliver(from.id, headerBytes, func(to *raftNode) { to.maybeAdoptTerm(newer) })
 		return false
 	}
 	c.preVoting = false
 	c.setRole(roleFollower, from.id)
 	c.lastLeaderContact = c.p.world.steady
-	c.resetElectionTimer(c.randomElectionTimeout())
+	c.watchLeader(from)
 	return true
 }

@@ -120,24 +120,6 @@ func (n *network) sampleLatency(l linkFaults, bytes int) time.Duration {
 	return max(d, minLatency)
 }
 
-// send delivers a datagram, unless a fault drops it. Consensus uses datagrams, because its calls time out
-// and are retried.
-func (n *network) send(from, to *process, bytes int, deliver func()) {
-	l := n.faultsBetween(from.name, to.name)
-	if from.exited {
-		return
-	}
-	if l.blackhole || n.isCut(from.name, to.name) {
-		n.countLinkHit(from.name, to.name, fault.Blackhole)
-		n.countCutHit(from.name, to.name)
-		return
-	}
-	if n.drawReset(l) {
-		return
-	}
-	n.world.scheduleAfter(n.sampleLatency(l, bytes), to, deliver)
-}
-
 // drawReset decides whether a message is lost because a fault resets its connection.
 func (n *network) drawReset(l linkFaults) bool {
 	if l.reset == 0 || n.world.random.Float64() >= l.reset {
@@ -170,17 +152,24 @@ type blockedMessage struct {
 // connect returns a connection, or nil if the other process is down or unreachable. A black hole does not
 // make it fail; it delays the messages instead.
 func (n *network) connect(from, to *process) *conn {
+	c := n.standingConn(from, to)
+	if c != nil && !from.usesCalendar && (n.badCertificate[from.name] || n.badCertificate[to.name]) {
+		n.countHits(func(f fault.Fault) bool {
+			return f.Kind == fault.Certificate && (slices.Contains(f.On, from.name) || slices.Contains(f.On, to.name))
+		})
+		c.close()
+		return nil
+	}
+	return c
+}
+
+// standingConn is like connect, for a connection whose certificates were checked long ago.
+func (n *network) standingConn(from, to *process) *conn {
 	if to == nil || to.exited || from.exited {
 		return nil
 	}
 	if n.isCut(from.name, to.name) {
 		n.countCutHit(from.name, to.name)
-		return nil
-	}
-	if !from.usesCalendar && (n.badCertificate[from.name] || n.badCertificate[to.name]) {
-		n.countHits(func(f fault.Fault) bool {
-			return f.Kind == fault.Certificate && (slices.Contains(f.On, from.name) || slices.Contains(f.On, to.name))
-		})
 		return nil
 	}
 	n.lastConnID++

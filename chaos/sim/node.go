@@ -154,7 +154,7 @@ const (
 // monitorLeaderContact checks about once a second whether this node can reach a leader. If not, it marks the node as
 // cut off, which its RPC server, its health check and its snapshot publisher act on.
 func (n *node) monitorLeaderContact(ctx context.Context) {
-	for timeout := firstContactTimeout; ; timeout = 3 * heartbeatTimeout {
+	for timeout := firstContactTimeout; ; timeout = 3 * n.cluster.heartbeatTimeout {
 		changed := n.consensus.LeadershipChanged()
 		asking, cancel := sched.WithTimeout(ctx, n.p, timeout, nil)
 		index, err := n.consensus.LatestIndex(asking)

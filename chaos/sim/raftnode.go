@@ -15,25 +15,18 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// These timings mirror those of package cluster.
+// These limits mirror those of package cluster.
 const (
-	heartbeatTimeout  = time.Second
-	heartbeatInterval = heartbeatTimeout / 8
-	electionTimeout   = time.Second
-	diskTimeout       = 9 * electionTimeout / 5
-	readTimeout       = 5 * time.Second
-	// leaderExitDelay is the minimum delay before a follower starts an election after the leader's process has
-	// exited. It is much shorter than the usual timeout, because the closed connection reveals the exit.
-	leaderExitDelay = 10 * time.Millisecond
-	// maxUncommittedEntries limits the number of uncommitted log entries, and maxTxnsPerEntry the number of
-	// transactions in one entry.
-	maxUncommittedEntries = 3
-	maxTxnsPerEntry       = 64
+	defaultHeartbeatTimeout = time.Second
+	readTimeout             = 5 * time.Second
+	// minBackoff is the first pause after a failed heartbeat.
+	minBackoff      = 10 * time.Millisecond
+	maxTxnsPerEntry = 1024
 	// snapshotThreshold is the number of log entries at which the log is compacted into a raft snapshot.
 	snapshotThreshold = 2000
 )
 
-// entry is a log entry. A new leader's first entry has no data.
+// entry is a log entry. A new leader's first two entries have no data.
 type entry struct {
 	term uint64
 	data []byte
@@ -60,11 +53,13 @@ type raftNode struct {
 	disk  *disk
 	store *state.Store
 	fsm   *fsm.FSM
+	// timeout is the heartbeat timeout, which also limits an election and a leader's lease.
+	timeout time.Duration
 
 	// persistentState is the node's in-memory copy of its term, vote and log. It includes writes that have not
 	// reached the disk yet.
 	persistentState
-	// syncedIndex is the index of the newest entry on disk.
+	// syncedIndex is the index of the newest entry on a leader's disk.
 	syncedIndex  uint64
 	role         role
 	leader       string
@@ -76,23 +71,30 @@ type raftNode struct {
 	electionTimer         *event
 	votes                 map[string]bool
 	nextIndex, matchIndex map[string]uint64
-	// sending is true for a peer while entries to it are in flight.
-	sending map[string]bool
-	// ackedRound contains the newest heartbeat round that each peer has answered.
+	// sending is true for a lane while its request is in flight.
+	sending map[lane]bool
+	// ackedRound contains for each peer the round in which its last answered request was sent.
 	ackedRound map[string]uint64
 	// lastContact contains the time of each peer's last answer.
 	lastContact map[string]time.Duration
-	round       uint64
-	// termStartIndex is the index of the first entry of this node's current term as leader. Until that entry is
-	// applied, the node's state may lack writes that earlier leaders committed.
-	termStartIndex    uint64
+	// round counts the leader's attempts to confirm its leadership for a read.
+	round uint64
+	// barrierIndex is the index of this leader's barrier. Until that entry is applied, the node's state may lack writes
+	// that earlier leaders committed.
+	barrierIndex      uint64
 	leadershipChanged chan struct{}
-	// roundAcked is closed when a peer answers a heartbeat round.
-	roundAcked chan struct{}
-	queue      []*proposal
-	// uncommitted counts this leader's uncommitted entries.
-	uncommitted int
-	proposed    map[uint64][]*proposal
+	// progressed is closed when a peer responds to this leader, or an entry is committed.
+	progressed chan struct{}
+	leaderConn *conn
+	// nextRead is the batch that new readers join, and reading is true while a task serves batches.
+	nextRead *readBatch
+	reading  bool
+	// cancelRead ends the batch in progress, which must not keep waiting for a former leader.
+	cancelRead func()
+	// backlog holds the work of the main loop that waits for the disk.
+	backlog  []func()
+	queue    []*proposal
+	proposed map[uint64][]*proposal
 	// writingSince is the start of the pending write, or 0 if the disk is idle.
 	writingSince time.Duration
 	// preVoting is true while the node asks for pre-votes.
@@ -119,8 +121,8 @@ var errNoLeader = status.Error(codes.Unavailable, "no leader answers: a majority
 
 func newRaftNode(l *cluster, p *process, d *disk, peers []string) (*raftNode, error) {
 	c := &raftNode{
-		p: p, cluster: l, id: p.name, disk: d, store: state.New(), leadershipChanged: make(chan struct{}), roundAcked: make(chan struct{}),
-		proposed: map[uint64][]*proposal{}, lastLeaderContact: p.world.steady, persistentState: d.durable,
+		p: p, cluster: l, id: p.name, disk: d, store: state.New(), leadershipChanged: make(chan struct{}), progressed: make(chan struct{}),
+		proposed: map[uint64][]*proposal{}, lastLeaderContact: p.world.steady, persistentState: d.durable, timeout: l.heartbeatTimeout,
 	}
 	for _, id := range peers {
 		if id != p.name {
@@ -129,7 +131,6 @@ func newRaftNode(l *cluster, p *process, d *disk, peers []string) (*raftNode, er
 	}
 	c.fsm = fsm.New(c.store, nil)
 	c.log = slices.Clone(d.durable.log)
-	c.syncedIndex = c.lastIndex()
 	d.onFull = c.handleDiskFull
 	if c.snapshot != nil {
 		if err := fsm.Read(bytes.NewReader(c.snapshot), c.store); err != nil {
@@ -137,7 +138,8 @@ func newRaftNode(l *cluster, p *process, d *disk, peers []string) (*raftNode, er
 		}
 		c.commitIndex, c.appliedIndex = c.base, c.base
 	}
-	c.resetElectionTimer(c.randomElectionTimeout())
+	c.resetElectionTimer()
+	p.Go(func() { c.maybeCampaignEarly("") })
 	return c, nil
 }
 
@@ -153,16 +155,32 @@ func (c *raftNode) termOf(index uint64) uint64 {
 
 func (c *raftNode) isMajority(n int) bool { return n > (len(c.peers)+1)/2 }
 
-// randomElectionTimeout returns the election timeout: how long a follower waits to hear from a leader.
-func (c *raftNode) randomElectionTimeout() time.Duration {
-	return heartbeatTimeout + time.Duration(c.p.world.random.Int64N(int64(electionTimeout)))
+// hasEntry reports whether the log or its snapshot contains an entry of a leader's log.
+func (c *raftNode) hasEntry(index, term uint64) bool {
+	return index < c.base || index <= c.lastIndex() && c.termOf(index) == term
 }
 
-func (c *raftNode) resetElectionTimer(d time.Duration) {
-	if c.electionTimer != nil {
-		c.electionTimer.do = nil
+// randomize returns a time between d and twice d.
+func (c *raftNode) randomize(d time.Duration) time.Duration {
+	return d + time.Duration(c.p.world.random.Int64N(int64(d)))
+}
+
+func (c *raftNode) callTimeout() time.Duration { return max(time.Second, 4*c.timeout) }
+
+func (c *raftNode) diskTimeout() time.Duration { return 9 * c.timeout / 5 }
+
+// inMainLoop runs do when no disk write is pending, because raft's main loop waits for each of its writes.
+func (c *raftNode) inMainLoop(do func()) {
+	c.backlog = append(c.backlog, do)
+	c.runBacklog()
+}
+
+func (c *raftNode) runBacklog() {
+	for c.pendingWrites == 0 && len(c.backlog) > 0 {
+		do := c.backlog[0]
+		c.backlog = c.backlog[1:]
+		do()
 	}
-	c.electionTimer = c.p.world.scheduleAfter(d, c.p, c.handleElectionTimeout)
 }
 
 func (c *raftNode) setRole(r role, leader string) {
@@ -173,6 +191,9 @@ func (c *raftNode) setRole(r role, leader string) {
 	c.role, c.leader = r, leader
 	close(c.leadershipChanged)
 	c.leadershipChanged = make(chan struct{})
+	if c.cancelRead != nil {
+		c.cancelRead()
+	}
 	if was == roleLeader && r != roleLeader {
 		c.failPendingProposals()
 	}
@@ -183,7 +204,7 @@ func (c *raftNode) failPendingProposals() {
 	for _, p := range c.queue {
 		p.finish(state.Result{}, rpc.ErrNotLeader)
 	}
-	c.queue, c.uncommitted = nil, 0
+	c.queue = nil
 	indexes := make([]uint64, 0, len(c.proposed))
 	for index := range c.proposed {
 		indexes = append(indexes, index)
@@ -218,21 +239,21 @@ func (c *raftNode) persist(change func(s *persistentState), then func()) {
 		}
 		c.isolated = false
 		then()
+		c.runBacklog()
 	})
 }
 
 // handleDiskFull is called when a write fails because the disk is full. A leader must then step down.
 func (c *raftNode) handleDiskFull() {
 	if c.role == roleLeader {
-		c.setRole(roleFollower, "")
-		c.resetElectionTimer(c.randomElectionTimeout())
+		c.stepDown()
 	}
 }
 
 // diskStalled reports whether a disk write has been pending for longer than diskTimeout. A leader must then step
 // down, because its heartbeats would prevent an election although it cannot commit anything.
 func (c *raftNode) diskStalled() bool {
-	return c.writingSince != 0 && c.p.world.steady-c.writingSince > diskTimeout
+	return c.writingSince != 0 && c.p.world.steady-c.writingSince > c.diskTimeout()
 }
 
 // maybeAdoptTerm handles a term seen in a message: if it is higher than this node's term, the node adopts it.
@@ -241,8 +262,6 @@ func (c *raftNode) maybeAdoptTerm(term uint64) {
 		return
 	}
 	c.persist(func(s *persistentState) { s.term, s.vote = term, "" }, func() {})
-	if c.role != roleFollower {
-		c.setRole(roleFollower, "")
-		c.resetElectionTimer(c.randomElectionTimeout())
-	}
+	c.preVoting = false
+	c.stepDown()
 }

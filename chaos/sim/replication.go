@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/hashicorp/raft"
 	"google.golang.org/protobuf/proto"
@@ -15,20 +14,20 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// appendEntry adds an entry to the leader's log.
+// appendEntry adds an entry to the leader's log. As in hashicorp/raft, the leader stores the entry before it sends it.
 func (c *raftNode) appendEntry(data []byte) {
 	e := entry{c.term, data}
-	index, term := c.lastIndex()+1, c.term
-	c.uncommitted++
+	index := c.lastIndex() + 1
 	c.persist(func(s *persistentState) { s.putEntries(index, e) }, func() {
-		c.syncedIndex = max(c.syncedIndex, min(index, c.lastIndex()))
-		if c.role == roleLeader && c.term == term {
-			c.maybeCommit()
+		if !c.leadsTerm(e.term) {
+			return
 		}
+		c.syncedIndex = index
+		for _, id := range c.peers {
+			c.maybeSendAppend(id)
+		}
+		c.maybeCommit()
 	})
-	for _, id := range c.peers {
-		c.maybeSendAppend(id)
-	}
 }
 
 // putEntries writes entries to the log, starting at index. It skips entries that the log or its snapshot already
@@ -50,107 +49,97 @@ func (s *persistentState) putEntries(index uint64, entries ...entry) {
 }
 
 // maxEntriesPerMessage limits the number of entries in one message.
-const maxEntriesPerMessage = 64
+const maxEntriesPerMessage = 16
 
-// maybeSendAppend sends a peer its missing entries, one message at a time.
+// maybeSendAppend sends a peer its missing entries, one message at a time. After a failure, the next heartbeat that succeeds
+// repeats the message.
 func (c *raftNode) maybeSendAppend(id string) {
-	if c.role != roleLeader || c.sending[id] || c.nextIndex[id] > c.lastIndex() {
+	l := lane{id, forEntries}
+	if c.role != roleLeader || c.sending[l] || c.nextIndex[id] > c.syncedIndex {
 		return
 	}
-	c.sending[id] = true
-	term, before := c.term, c.nextIndex[id]-1
-	resent := false
-	resend := c.p.world.scheduleAfter(300*time.Millisecond, c.p, func() {
-		resent = true
-		if c.term == term {
-			c.sending[id] = false
-			c.maybeSendAppend(id)
-		}
-	})
-	answer := func(ok bool, have uint64) {
-		if c.p.exited || c.role != roleLeader || c.term != term || resend.do == nil {
-			return
-		}
-		resend.do = nil
-		if !resent {
-			// After a resend, a newer message is in flight. If a late reply started another message, the
-			// number of messages would keep doubling while the peer is slow.
-			c.sending[id] = false
-		}
-		c.recordPeerContact(id)
-		if ok {
-			c.matchIndex[id] = max(c.matchIndex[id], have)
-			c.nextIndex[id] = c.matchIndex[id] + 1
-			c.maybeCommit()
+	request := c.appendRequestAfter(c.nextIndex[id] - 1)
+	var accepted bool
+	var theirLast uint64
+	serve := func(to *raftNode, respond func()) {
+		accepted = request.snapshot != nil || to.hasEntry(request.before, request.beforeTerm)
+		theirLast = to.lastIndex()
+		if accepted {
+			to.storeEntries(request, respond)
 		} else {
-			c.nextIndex[id] = min(max(have, c.matchIndex[id])+1, max(before, 1))
+			respond()
+		}
+	}
+	c.callFollower(l, request.size(), serve, func(ok bool) {
+		switch {
+		case !ok:
+			return
+		case accepted:
+			c.matchIndex[id] = request.lastIndex()
+			c.nextIndex[id] = request.lastIndex() + 1
+			c.maybeCommit()
+		default:
+			c.nextIndex[id] = min(theirLast+1, request.before)
 		}
 		c.maybeSendAppend(id)
-	}
+	})
+}
+
+// appendRequest contains either the entries that follow the index before, or a raft snapshot that ends at that index.
+type appendRequest struct {
+	before, beforeTerm uint64
+	entries            []entry
+	snapshot           []byte
+	commit             uint64
+}
+
+func (c *raftNode) appendRequestAfter(before uint64) appendRequest {
 	if before < c.base {
-		snapshot := c.snapshot
-		base, baseTerm := c.base, c.baseTerm
-		c.send(id, len(snapshot), func(to *raftNode) { to.installSnapshot(c, term, snapshot, base, baseTerm, answer) })
-		return
+		return appendRequest{before: c.base, beforeTerm: c.baseTerm, snapshot: c.snapshot}
 	}
-	entries := slices.Clone(c.log[before-c.base : min(before-c.base+maxEntriesPerMessage, uint64(len(c.log)))])
-	bytes := headerBytes
-	for _, e := range entries {
-		bytes += len(e.data)
-	}
-	beforeTerm, commit := c.termOf(before), c.commitIndex
-	c.send(id, bytes, func(to *raftNode) { to.handleAppendEntries(c, term, before, beforeTerm, entries, commit, answer) })
+	last := min(before+maxEntriesPerMessage, c.syncedIndex)
+	entries := slices.Clone(c.log[before-c.base : last-c.base])
+	return appendRequest{before: before, beforeTerm: c.termOf(before), entries: entries, commit: c.commitIndex}
 }
 
-func (c *raftNode) handleAppendEntries(
-	from *raftNode, term, before, beforeTerm uint64, entries []entry, commit uint64, answer func(ok bool, have uint64),
-) {
-	if !c.maybeFollowLeader(from, term) {
-		return
+func (r appendRequest) lastIndex() uint64 { return r.before + uint64(len(r.entries)) }
+
+func (r appendRequest) lastTerm() uint64 {
+	if len(r.entries) == 0 {
+		return r.beforeTerm
 	}
-	reply := func(ok bool, have uint64) {
-		c.deliver(from.id, headerBytes, func(*raftNode) { answer(ok, have) })
-	}
-	if before > c.lastIndex() {
-		reply(false, c.lastIndex())
-		return
-	}
-	if before >= c.base && c.termOf(before) != beforeTerm {
-		reply(false, before-1)
-		return
-	}
-	have := before + uint64(len(entries))
-	for i, e := range entries {
-		if at := before + 1 + uint64(i); at > c.base && at <= c.lastIndex() && c.termOf(at) != e.term {
-			// The following entries are being replaced, so they no longer count as synced.
-			c.syncedIndex = min(c.syncedIndex, at-1)
-			break
-		}
-	}
-	c.persist(func(s *persistentState) { s.putEntries(before+1, entries...) }, func() {
-		c.syncedIndex = min(max(c.syncedIndex, have), c.lastIndex())
-		if c.term == term {
-			reply(true, have)
-		}
-	})
-	c.commitAndApply(min(commit, have))
+	return r.entries[len(r.entries)-1].term
 }
 
-// installSnapshot replaces this node's state and log with a raft snapshot from the leader.
-func (c *raftNode) installSnapshot(
-	from *raftNode, term uint64, snapshot []byte, base, baseTerm uint64, answer func(ok bool, have uint64),
-) {
-	if !c.maybeFollowLeader(from, term) || base <= c.commitIndex {
-		return
+func (r appendRequest) size() int {
+	size := headerBytes + len(r.snapshot)
+	for _, e := range r.entries {
+		size += len(e.data)
 	}
-	if err := fsm.Read(bytes.NewReader(snapshot), c.store); err != nil {
-		panic(fmt.Sprintf("%s: install a raft snapshot: %v", c.id, err))
+	return size
+}
+
+// storeEntries writes a request that fits this follower's log to its disk, and then applies what is committed.
+func (c *raftNode) storeEntries(r appendRequest, respond func()) {
+	stored := func() {
+		c.commitAndApply(min(r.commit, r.lastIndex()))
+		respond()
 	}
-	c.commitIndex, c.appliedIndex = base, base
-	c.persist(func(s *persistentState) { s.snapshot, s.base, s.baseTerm, s.log = snapshot, base, baseTerm, nil }, func() {
-		c.syncedIndex = c.lastIndex()
-		c.deliver(from.id, headerBytes, func(*raftNode) { answer(true, base) })
-	})
+	switch {
+	case c.hasEntry(r.lastIndex(), r.lastTerm()):
+		c.inMainLoop(stored)
+	case r.snapshot == nil:
+		c.persist(func(s *persistentState) { s.putEntries(r.before+1, r.entries...) }, stored)
+	default:
+		if err := fsm.Read(bytes.NewReader(r.snapshot), c.store); err != nil {
+			panic(fmt.Sprintf("%s: install a raft snapshot: %v", c.id, err))
+		}
+		c.commitIndex, c.appliedIndex = r.before, r.before
+		install := func(s *persistentState) {
+			*s = persistentState{term: s.term, vote: s.vote, base: r.before, baseTerm: r.beforeTerm, snapshot: r.snapshot}
+		}
+		c.persist(install, respond)
+	}
 }
 
 // maybeCommit commits the entries that a majority has on disk.
@@ -164,7 +153,10 @@ func (c *raftNode) maybeCommit() {
 	// A leader may commit only entries of its own term directly. Earlier entries are committed with them.
 	if common > c.commitIndex && c.termOf(common) == c.term {
 		c.commitAndApply(common)
-		c.broadcastHeartbeat()
+		c.signalProgress()
+		for _, id := range c.peers {
+			c.sendHeartbeat(lane{id, forCommits}, func(bool) {})
+		}
 		c.flushProposals()
 	}
 }
@@ -186,9 +178,6 @@ func (c *raftNode) commitAndApply(index uint64) {
 		if e.data != nil {
 			log := &raft.Log{Index: c.appliedIndex, Term: e.term, Data: e.data, Extensions: placeholderChecksum}
 			results = c.fsm.Apply(log).([]state.Result)
-		}
-		if c.role == roleLeader && c.appliedIndex >= c.termStartIndex {
-			c.uncommitted--
 		}
 		for i, p := range c.proposed[c.appliedIndex] {
 			p.finish(results[i], nil)
@@ -216,9 +205,9 @@ func (c *raftNode) compactLog() {
 	}, func() {})
 }
 
-// flushProposals puts the waiting Txns into an entry, unless too many entries are already in flight.
+// flushProposals puts the waiting Txns into an entry, unless an entry is already in flight.
 func (c *raftNode) flushProposals() {
-	for c.role == roleLeader && len(c.queue) > 0 && c.uncommitted < maxUncommittedEntries {
+	for c.role == roleLeader && len(c.queue) > 0 && c.commitIndex == c.lastIndex() {
 		batch := c.queue[:min(len(c.queue), maxTxnsPerEntry)]
 		c.queue = c.queue[len(batch):]
 		made := &statev1.Entry{}

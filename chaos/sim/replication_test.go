@@ -6,9 +6,8 @@ import (
 	"github.com/posternhq/postern/chaos/experiment"
 )
 
-// TestDiskSlowerThanResend makes every reply of a follower arrive after the leader has resent its message.
-// Writes must still commit, and the number of messages must stay bounded, or the run would never end.
-func TestDiskSlowerThanResend(t *testing.T) {
+// On slow disks, writes must still commit, and the number of messages must stay bounded, or the run would never end.
+func TestSlowDisksStillCommit(t *testing.T) {
 	e, mistakes := experiment.Parse([]byte(`
 title: Slow disks
 method:

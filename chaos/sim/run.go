@@ -103,6 +103,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	}
 	layout := cfg.Experiment.ClusterWith(cfg.Cluster)
 	cfg.Judged.Cluster = &layout
+	cfg.Judged.Simulated = true
 	if cfg.Rate == 0 {
 		cfg.Rate = DefaultRate
 	}

@@ -78,36 +78,41 @@ func (c *raftNode) transferLeadership(ctx context.Context, successor string) err
 	term := c.term
 	told := false
 	for began := c.p.world.steady; c.role == roleLeader && c.term == term; {
-		if c.p.world.steady-began > electionTimeout || ctx.Err() != nil {
+		if c.p.world.steady-began > c.timeout || ctx.Err() != nil {
 			return errTransferTimeout
 		}
 		if !told && c.matchIndex[successor] == c.lastIndex() {
 			told = true
-			c.send(successor, headerBytes, func(to *raftNode) { to.handleTimeoutNow(term) })
+			timeoutNow := func(to *raftNode, reply func(func())) {
+				to.inMainLoop(func() { to.handleTimeoutNow(term) })
+				reply(func() {})
+			}
+			c.call(successor, headerBytes, timeoutNow, func() {})
 		}
 		c.p.Wait(ctx, transferPollInterval)
 	}
 	return nil
 }
 
-// handleTimeoutNow starts an election without a pre-vote, because the leader of the term has asked for it.
+// handleTimeoutNow starts an election without a pre-vote, because the leader of the term has asked for it or is down.
 func (c *raftNode) handleTimeoutNow(term uint64) {
-	if term != c.term || c.role != roleFollower || c.disk.isFull() || c.diskStalled() {
+	if term != c.term || c.role != roleFollower || c.disk.isFull() {
 		return
 	}
-	c.resetElectionTimer(c.randomElectionTimeout())
+	c.electionTimer = nil
 	c.startElection()
+	c.inMainLoop(c.resetElectionTimer)
 }
 
 // uncallableTimeout is how long the pings of package cluster take to convince a leader that no majority can call it.
-const uncallableTimeout = 7 * heartbeatTimeout / 2
+func (c *raftNode) uncallableTimeout() time.Duration { return 7 * max(c.timeout, time.Second) / 2 }
 
 // yieldIfUncallable transfers the leadership if firewalls keep a majority from calling this leader.
 func (c *raftNode) yieldIfUncallable() {
 	if c.isCallableByMajority(c.id) {
 		c.lastCallable = c.p.world.steady
 	}
-	if c.p.world.steady-c.lastCallable < uncallableTimeout {
+	if c.p.world.steady-c.lastCallable < c.uncallableTimeout() {
 		return
 	}
 	c.lastCallable = c.p.world.steady
@@ -120,7 +125,7 @@ func (c *raftNode) yieldIfUncallable() {
 // isCallableByMajority reports whether no firewall separates a node from a majority of the nodes that this leader hears.
 func (c *raftNode) isCallableByMajority(id string) bool {
 	isConnected := func(other string) bool {
-		isHeard := other == c.id || c.p.world.steady-c.lastContact[other] < heartbeatTimeout
+		isHeard := other == c.id || c.p.world.steady-c.lastContact[other] < c.timeout
 		return isHeard && !c.cluster.network.faultsBetween(id, other).firewall && !c.cluster.network.faultsBetween(other, id).firewall
 	}
 	connected := 0

@@ -50,7 +50,7 @@ func (c *raftNode) ReadView(ctx context.Context) (*state.View, error) {
 
 // WriteView implements service.Cluster.
 func (c *raftNode) WriteView(ctx context.Context) (*state.View, func(context.Context) context.Context, error) {
-	if term := c.term; c.role == roleLeader && c.appliedIndex >= c.termStartIndex {
+	if term := c.term; c.awaitBarrier(ctx, term) {
 		return c.store.View(), func(ctx context.Context) context.Context { return context.WithValue(ctx, termKey{}, term) }, nil
 	}
 	v, err := c.ReadView(ctx)
@@ -86,7 +86,41 @@ func (c *raftNode) LatestIndex(ctx context.Context) (uint64, error) {
 	}
 }
 
+// readBatch is a group of readers that share a read index.
+type readBatch struct {
+	done  chan struct{}
+	index uint64
+	ok    bool
+}
+
+// readIndex joins the next batch of readers, because the index of the batch in progress may be too old.
 func (c *raftNode) readIndex(ctx context.Context) (uint64, bool) {
+	if c.nextRead == nil {
+		c.nextRead = &readBatch{done: make(chan struct{})}
+	}
+	batch := c.nextRead
+	if !c.reading {
+		c.reading = true
+		c.p.Go(c.serveReadBatches)
+	}
+	c.p.Wait(ctx, sched.Forever, batch.done)
+	return batch.index, batch.ok
+}
+
+func (c *raftNode) serveReadBatches() {
+	for c.nextRead != nil {
+		batch := c.nextRead
+		c.nextRead = nil
+		batch.index, batch.ok = c.obtainReadIndex()
+		close(batch.done)
+	}
+	c.reading = false
+}
+
+func (c *raftNode) obtainReadIndex() (uint64, bool) {
+	ctx, cancel := sched.WithTimeout(context.Background(), c.p, 2*c.timeout, nil)
+	defer cancel()
+	c.cancelRead = cancel
 	if c.role == roleLeader {
 		return c.leaderReadIndex(ctx)
 	}
@@ -98,13 +132,11 @@ func (c *raftNode) readIndex(ctx context.Context) (uint64, bool) {
 	if link == nil {
 		return 0, false
 	}
-	ctx, cancel := sched.WithTimeout(ctx, c.p, 2*electionTimeout, nil)
-	defer cancel()
 	var index uint64
 	var ok bool
 	err := c.cluster.roundTrip(ctx, link, headerBytes, func(ctx context.Context) {
 		if m.consensus.role == roleLeader {
-			index, ok = m.consensus.leaderReadIndex(ctx)
+			index, ok = m.consensus.readIndex(ctx)
 		}
 	})
 	return index, err == nil && ok
@@ -114,33 +146,41 @@ func (c *raftNode) readIndex(ctx context.Context) (uint64, bool) {
 // answered heartbeats sent after the call began, which proves that this node is still the leader.
 func (c *raftNode) leaderReadIndex(ctx context.Context) (uint64, bool) {
 	term := c.term
-	ctx, cancel := sched.WithTimeout(ctx, c.p, 2*electionTimeout, nil)
-	defer cancel()
-	for c.appliedIndex < c.termStartIndex {
-		changed := c.roundAcked
-		if c.p.Wait(ctx, sched.Forever, changed) == sched.Ended || c.role != roleLeader || c.term != term {
-			return 0, false
-		}
+	if !c.awaitBarrier(ctx, term) {
+		return 0, false
 	}
 	index := c.store.View().Index()
-	for round := c.broadcastHeartbeat(); ; {
-		changed := c.roundAcked
+	c.round++
+	for c.leadsTerm(term) {
 		votes := 1
 		for _, id := range c.peers {
-			if c.ackedRound[id] >= round {
+			if c.ackedRound[id] == c.round {
 				votes++
 			}
-		}
-		if c.role != roleLeader || c.term != term {
-			return 0, false
 		}
 		if c.isMajority(votes) {
 			return index, true
 		}
-		if c.p.Wait(ctx, sched.Forever, changed) == sched.Ended {
-			return 0, false
+		for _, id := range c.peers {
+			if c.ackedRound[id] < c.round {
+				c.sendHeartbeat(lane{id, forReads}, func(bool) {})
+			}
+		}
+		if c.p.Wait(ctx, sched.Forever, c.progressed) == sched.Ended {
+			break
 		}
 	}
+	return 0, false
+}
+
+// awaitBarrier reports whether this node leads in the term, once it has applied the entries of earlier leaders.
+func (c *raftNode) awaitBarrier(ctx context.Context, term uint64) bool {
+	for c.leadsTerm(term) && c.appliedIndex < c.barrierIndex {
+		if c.p.Wait(ctx, sched.Forever, c.progressed, c.leadershipChanged) == sched.Ended {
+			return false
+		}
+	}
+	return c.leadsTerm(term)
 }
 
 // IsLeader implements rpc.Leadership.
@@ -154,12 +194,3 @@ func (c *raftNode) LeadershipChanged() <-chan struct{} { return c.leadershipChan
 
 // Term returns the current term.
 func (c *raftNode) Term() uint64 { return c.term }
-
-// handlePeerExit is called when another node's process has exited and its connections have closed.
-func (c *raftNode) handlePeerExit(id string) {
-	if c.leader == id && c.role == roleFollower {
-		c.leader = ""
-		c.lastLeaderContact = 0
-		c.resetElectionTimer(leaderExitDelay + time.Duration(c.p.world.random.Int64N(int64(10*leaderExitDelay))))
-	}
-}

@@ -73,6 +73,9 @@ func evidenceOf(e *experiment.Experiment, j *runner.Journal, findings []Finding,
 		noteTrafficCoverageLimits(&result, e, j, cfg.Traffic)
 		addTrafficDoubts(&result, j, cfg.Traffic)
 	}
+	if cfg.Simulated {
+		addSimulationDoubts(&result, j)
+	}
 	if cfg.AddEvidence != nil {
 		cfg.AddEvidence(&result)
 	}

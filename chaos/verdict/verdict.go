@@ -105,6 +105,8 @@ type Config struct {
 	Drawn bool
 	// Cluster is copied to the outcome.
 	Cluster *experiment.Cluster
+	// Simulated is true if the run used virtual time.
+	Simulated bool
 	// Running is true if the run has not ended yet, so the outcome is provisional.
 	Running bool
 	// Warnings contains the warnings from checking the history.

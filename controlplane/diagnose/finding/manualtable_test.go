@@ -53,6 +53,7 @@ var otherDoubts = []manualEntry{
 	{"weaker-authorization", "api rollout", "A method loses or changes its authorization, loses its API key, or accepts more tokens."},
 	{"wider-policy", "api rollout", "The new resource policy allows more requests."},
 
+	{"simulated-time", "chaos run", "A simulated probe passed by a few milliseconds, which a real CPU or disk may need."},
 	{"backend-calls", "chaos run", "A probe's result depends on whether some requests came from a client or from a backend."},
 	{"unfinished-requests", "chaos run", "A request had been waiting unusually long when a fault or the method was over."},
 	{"unhealthy-before", "chaos sweep", "A target or a record was unhealthy before any fault, or a standby refuses the request."},
