@@ -139,6 +139,11 @@ func TestEveryCommandSurvivesAHang(t *testing.T) {
 			if name == "chaos run" && flag.Name == "api" {
 				continue
 			}
+			// These flags are only translated into the command's other flag, which is tested.
+			callsOnlySupervisor := strings.HasPrefix(name, "cluster ") || name == "chaos stop"
+			if flag.Tag.Get("locates") == "address" || callsOnlySupervisor && flag.Name == "api" {
+				continue
+			}
 			start := append(strings.Fields(name), locations[flag.Envs[0]])
 			for _, line := range lines {
 				running.Go(func() { failsOnHang(t, slices.Concat(start, line)) })

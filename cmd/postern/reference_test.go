@@ -59,7 +59,7 @@ func commandReference(root *kong.Node) string {
 
 	status := root.Children[slices.IndexFunc(root.Children, func(n *kong.Node) bool { return n.Name == "status" })]
 	for _, f := range status.Flags {
-		if f.Name == "api" || f.Name == "api-ca" {
+		if f.Name == "api" || f.Name == "api-ca" || f.Name == "dir" {
 			r.shared = append(r.shared, f)
 		}
 	}

@@ -442,6 +442,9 @@ func (s *Supervisor) launchMembers(members ...*member) error {
 	}
 	errs = append(errs, s.saveState())
 	s.pushFaults()
+	if err := s.state.indexPorts(s.cfg.Dir); err != nil {
+		s.log.Info("commands need --dir to find this cluster", "error", err)
+	}
 	return errors.Join(errs...)
 }
 

@@ -10,10 +10,11 @@ import (
 	"github.com/posternhq/postern/internal/supervision"
 )
 
-// Processes contains the --dir flag, which selects one of the local clusters that `postern cluster up` has
-// started.
+// Processes contains the flags that select one of the local clusters that `postern cluster up` has started. Before
+// a command runs, locateCluster derives Dir from API.
 type Processes struct {
-	Dir string `env:"POSTERN_CLUSTER_DIR" help:"Directory of the cluster, with its data and logs. By default postern/cluster in the user's cache directory, so that the commands work from any directory." placeholder:"DIR" type:"path"`
+	Dir string   `locates:"supervisor" env:"POSTERN_CLUSTER_DIR" help:"Directory of a cluster of postern cluster up. By default that of the cluster at --api, or postern/cluster in the user's cache directory." placeholder:"DIR" type:"path"`
+	API []string `name:"api" env:"POSTERN_API,AWS_ENDPOINT_URL" help:"URL of the cluster's AWS-compatible API, in place of --dir." placeholder:"URL"`
 }
 
 // Supervisor returns a client of the cluster's supervisor, whose errors suit a command.

@@ -91,7 +91,11 @@ func Run(ctx context.Context, commands any, args []string, stdout, stderr io.Wri
 	}
 	start.Over()
 	applyTimeLimit(ctx, parsed.Selected())
-	err = parsed.Run(&a.Globals)
+	if err = locateCluster(ctx, parsed, &a.Globals); err == nil {
+		err = parsed.Run(&a.Globals)
+	} else if c, ok := parsed.Selected().Target.Addr().Interface().(refusable); ok {
+		err = errors.Join(err, c.Refused())
+	}
 	var code ExitCode
 	_, isGate := parsed.Selected().Target.Addr().Interface().(gate)
 	switch {
@@ -138,6 +142,7 @@ func newParser(ctx context.Context, a *application, only string, stdout, stderr 
 		kong.Exit(exit),
 		kong.DefaultEnvars("POSTERN"),
 		kong.PostBuild(withoutEnvironment),
+		kong.PostBuild(addDirFlags),
 		kong.Resolvers(configuredEndpoint{}),
 		// Add the --config file as a later resolver, so that its values take precedence over the AWS CLI's
 		// configuration.

@@ -61,7 +61,7 @@ func sayChanged(g *cli.Globals, changed supervision.Changed, done string) {
 type killCmd struct{ targetFlags }
 
 func (killCmd) Help() string {
-	return "A killed process stays dead until `postern cluster restart`.\n\nExamples:\n  postern cluster kill leader\n  postern cluster kill edges of n2\n  postern cluster kill majority"
+	return "A killed process stays dead until `postern cluster restart` or `postern fault clear --all`.\n\nExamples:\n  postern cluster kill leader\n  postern cluster kill edges of n2\n  postern cluster kill majority"
 }
 
 func (c *killCmd) Run(ctx context.Context, g *cli.Globals) error {

@@ -21,7 +21,7 @@ import (
 )
 
 type upCmd struct {
-	cli.Processes
+	Dir        string   `env:"POSTERN_CLUSTER_DIR" help:"Directory of the cluster, with its data and logs. By default postern/cluster in the user's cache directory, so that the commands work from any directory." placeholder:"DIR" type:"path"`
 	Nodes      count    `help:"Number of control-plane nodes: 1, 3 or 5. A new cluster has 3." placeholder:"N"`
 	Edges      count    `help:"Number of edges. A new cluster has 2." placeholder:"N"`
 	DNS        count    `name:"dns" help:"Number of DNS servers. A new cluster has 1, or one for each zone of --azs." placeholder:"N"`

@@ -1,10 +1,10 @@
 package fault
 
 import (
-	"net"
-	"net/netip"
-	"net/url"
+	"context"
+	"encoding/json"
 	"slices"
+	"strings"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/deploy/processes"
@@ -16,9 +16,11 @@ import (
 // endpoint faults, which its control plane stores.
 type cluster struct {
 	cli.Processes
-	API    []string `name:"api" env:"POSTERN_API,AWS_ENDPOINT_URL" help:"URL of the AWS-compatible API of a cluster that postern cluster has not started. By default that of postern dev, http://127.0.0.1:4780, unless the cluster in --dir runs." placeholder:"URL"`
-	CAFile string   `name:"api-ca" env:"POSTERN_API_CA,AWS_CA_BUNDLE" help:"CA certificate for an https URL: ca.pem in a node's data directory. By default the system's CAs are trusted." placeholder:"FILE"`
+	CAFile string `name:"api-ca" env:"POSTERN_API_CA,AWS_CA_BUNDLE" help:"CA certificate for an https URL: ca.pem in a node's data directory. By default the system's CAs are trusted." placeholder:"FILE"`
 }
+
+// WorksWithoutSupervisor tells package cli that --api may name any cluster.
+func (*cluster) WorksWithoutSupervisor() {}
 
 // supervisor returns a client of the supervisor process that runs a cluster from `postern cluster up`.
 // supervised is true if the user selected such a cluster: by giving --dir, by leaving --api unset, or by
@@ -29,29 +31,36 @@ func (c *cluster) supervisor() (client *processes.Client, supervised bool, err e
 }
 
 // isAt reports whether --api is unset or refers to the given local cluster.
-func (c *cluster) isAt(state *processes.State) bool {
-	addresses := []string{state.Addresses.API}
-	for _, m := range state.Members {
-		addresses = append(addresses, m.API)
-	}
-	return len(c.API) == 0 || slices.ContainsFunc(c.API, func(text string) bool {
-		u, err := url.Parse(text)
-		if err != nil {
-			return false
-		}
-		ip, _ := netip.ParseAddr(u.Hostname())
-		return (ip.IsLoopback() || u.Hostname() == "localhost") && slices.ContainsFunc(addresses, func(address string) bool {
-			_, port, err := net.SplitHostPort(address)
-			return err == nil && port == u.Port()
-		})
-	})
-}
+func (c *cluster) isAt(state *processes.State) bool { return len(c.API) == 0 || state.IsAt(c.API) }
 
 // control returns a client of the control plane, and a function that closes it.
 func (c *cluster) control() (adminv1.AdminClient, func(), error) {
-	client := cli.Client{API: c.API, CAFile: c.CAFile}
+	return c.client().Admin()
+}
+
+func (c *cluster) client() *cli.Client {
+	client := &cli.Client{API: c.API, CAFile: c.CAFile}
 	if len(client.API) == 0 {
 		client.API = []string{"http://127.0.0.1:4780"}
 	}
-	return client.Admin()
+	return client
+}
+
+// isSupervisorID reports whether a fault's ID is a number, as the supervisor's IDs are. The IDs of stored faults are not.
+func isSupervisorID(id string) bool { return strings.Trim(id, "0123456789") == "" }
+
+// foreignFaults returns the faults of a supervisor whose directory this command has not found, for example because the
+// cluster runs in a container.
+func (c *cluster) foreignFaults(ctx context.Context) []recorded {
+	client := c.client()
+	// A cluster with a supervisor uses neither TLS nor authentication, so it does not refuse this request.
+	if !strings.HasPrefix(client.API[0], "http:") {
+		return nil
+	}
+	page, err := client.Get(ctx, "/_postern/faults")
+	var listed struct{ Faults []recorded }
+	if err != nil || json.Unmarshal(page, &listed) != nil {
+		return nil
+	}
+	return slices.DeleteFunc(listed.Faults, func(f recorded) bool { return !isSupervisorID(f.ID) })
 }

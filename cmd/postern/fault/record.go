@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -77,6 +79,11 @@ func (c *listCmd) records(ctx context.Context, g *cli.Globals) error {
 	for _, f := range answer.GetDns().GetFaults() {
 		faults = append(faults, recorded{ID: f.GetId(), Fault: fault.Words(f), LeftMS: fault.RemainingMS(f, answer.GetDns())})
 	}
+	for _, f := range c.foreignFaults(ctx) {
+		if !slices.ContainsFunc(faults, func(stored recorded) bool { return stored.Fault == f.Fault }) {
+			faults = append(faults, f)
+		}
+	}
 	switch {
 	case g.Output == "json":
 		cli.JSON(g.Stdout, map[string]any{"faults": faults})
@@ -102,6 +109,13 @@ func (c *clearCmd) records(ctx context.Context, g *cli.Globals) error {
 	cleared, err := c.clearRecords(ctx)
 	if err != nil {
 		return err
+	}
+	if left := c.foreignFaults(ctx); len(c.IDs) == 0 && len(left) > 0 {
+		return fmt.Errorf("%s is still active, because the cluster's directory was not found: "+
+			"pass --dir, or run `curl -X DELETE %s/_postern/faults`", left[0].Fault, strings.TrimSuffix(c.client().API[0], "/"))
+	}
+	if c.All {
+		cli.Fprintln(g.Stderr, "warning: no process was resumed or restarted; that needs the --dir of `postern cluster up`")
 	}
 	if g.Output == "json" {
 		cli.JSON(g.Stdout, map[string]any{"cleared": cleared})
