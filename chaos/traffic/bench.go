@@ -45,6 +45,8 @@ type Totals struct {
 	Results              map[Result]int
 	// Edges counts the responses of each edge.
 	Edges map[string]int
+	// Diverted counts, for each edge, the requests that another edge answered because that edge was gone.
+	Diverted map[string]int
 	// Successes counts each edge's responses that were no errors.
 	Successes map[string]int
 	// OldestVersions contains the oldest version by which each edge decided a request.
@@ -90,7 +92,13 @@ type benchRun struct {
 // to the edges in turn, whether or not an edge has answered its earlier requests.
 func (b Bench) Run(ctx context.Context, c *Client) *Totals {
 	lanes := c.splitIntoLanes(b.Connections)
-	totals := &Totals{Results: map[Result]int{}, Edges: map[string]int{}, Successes: map[string]int{}, OldestVersions: map[string]uint64{}}
+	totals := &Totals{
+		Results:        map[Result]int{},
+		Edges:          map[string]int{},
+		Diverted:       map[string]int{},
+		Successes:      map[string]int{},
+		OldestVersions: map[string]uint64{},
+	}
 	began := time.Now()
 	run := &benchRun{Bench: b, totals: totals, reported: began}
 	watching, stopWatching := context.WithCancel(ctx)
@@ -111,6 +119,7 @@ func (b Bench) Run(ctx context.Context, c *Client) *Totals {
 			// If the edges cannot keep up, keep sending queued requests for one more request timeout, and then stop.
 			limit = max(b.For, every) + c.cfg.Timeout
 		}
+		watcher.Go(func() { l.watchForReturn(watching) })
 		running.Go(func() { run.runLane(ctx, l, schedule, limit) })
 	}
 	running.Wait()
@@ -121,8 +130,8 @@ func (b Bench) Run(ctx context.Context, c *Client) *Totals {
 }
 
 // runLane sends the requests of one lane, for at most the time limit.
-func (b *benchRun) runLane(ctx context.Context, l lane, schedule pace.Schedule, limit time.Duration) {
-	defer l.close()
+func (b *benchRun) runLane(ctx context.Context, l *lane, schedule pace.Schedule, limit time.Duration) {
+	defer l.service.Close()
 	sending, stop := context.WithTimeout(ctx, limit)
 	defer stop()
 	began := time.Now()
@@ -131,20 +140,23 @@ func (b *benchRun) runLane(ctx context.Context, l lane, schedule pace.Schedule, 
 	schedule.Run(sending, func(n int, due time.Time) {
 		stalls.begin()
 		started := time.Now()
-		line := l.send(context.WithoutCancel(ctx))
-		service := time.Since(started)
+		line, searched := l.send(context.WithoutCancel(ctx))
+		service := time.Since(started) - searched
 		stall := stalls.end()
 		if service >= l.client.cfg.Timeout && time.Since(began) >= b.For {
 			// The edge hangs, so each queued request would only delay the end by another timeout.
 			stop()
 		}
-		line.Call = due.Sub(b.Record.Epoch()).Microseconds()
+		line.Call = due.Add(searched).Sub(b.Record.Epoch()).Microseconds()
 		line.Return = b.Record.Now()
 		b.Record.Add(line)
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		sent++
 		b.totals.add(line, l.client.cfg.Timeout)
+		if l.edge != AnyEdge && line.Outcome == history.OK && line.Target != l.edge {
+			b.totals.Diverted[l.edge]++
+		}
 		b.totals.Service.Add(service)
 		if stall > b.totals.Stall.Length {
 			b.totals.Stall = Stall{Edge: l.edge, Length: stall}

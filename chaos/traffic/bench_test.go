@@ -1,7 +1,10 @@
 package traffic
 
 import (
+	"context"
 	"crypto/x509"
+	"errors"
+	"net"
 	"net/http"
 	"sync"
 	"testing"
@@ -142,4 +145,50 @@ func TestWatchAddresses(t *testing.T) {
 			t.Errorf("the check of a silent address without TLS gave %+v, want 1 failure", got)
 		}
 	})
+}
+
+func TestDeadEdgeIsNoOutage(t *testing.T) {
+	const latency = 10 * time.Millisecond
+	for name, test := range map[string]struct {
+		ownAddress, shared  bool
+		responses, diverted int
+	}{
+		"the edges share their address":    {responses: 100, diverted: 50},
+		"clients avoid the edge's address": {ownAddress: true, shared: true, responses: 100, diverted: 50},
+		"clients use the edge's address":   {ownAddress: true, responses: 50},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			network := new(memnet.Network)
+			cfg := serveOn(t, network, func(http.ResponseWriter, *http.Request) { time.Sleep(latency) }).cfg
+			alive := cfg.Addresses[0]
+			cfg.Edges = append(cfg.Edges, "dead")
+			cfg.Dial = func(ctx context.Context, protocol, address string) (net.Conn, error) {
+				if address != alive {
+					return nil, &net.OpError{Op: "dial", Err: errors.New("connection refused")}
+				}
+				return network.Dial(ctx, protocol, address)
+			}
+			deadAddress := alive
+			if test.ownAddress {
+				deadAddress = "127.0.0.2:1"
+				cfg.Addresses = append(cfg.Addresses, deadAddress)
+			}
+			if test.shared {
+				cfg.DialShared = func(ctx context.Context, protocol, _ string) (net.Conn, error) {
+					return network.Dial(ctx, protocol, alive)
+				}
+			}
+			c := New(cfg)
+			defer c.Close()
+			c.found = []*edge{{id: "a", address: alive}, {id: "dead", address: deadAddress}}
+			totals := Bench{Rate: 50, For: 2 * time.Second, Connections: 32, Record: history.New(nil, time.Now, nil)}.Run(t.Context(), c)
+			if totals.Requests != 100 || totals.Responses != test.responses || totals.Diverted["dead"] != test.diverted {
+				t.Errorf("%s: %d of %d requests got a response, and %v were diverted; want %+v",
+					name, totals.Responses, totals.Requests, totals.Diverted, test)
+			}
+			if longest := totals.Latency.Quantile(1); test.diverted > 0 && longest >= 2*latency {
+				t.Errorf("%s: the longest latency is %v, want that of one response, %v", name, longest, latency)
+			}
+		})
+	}
 }

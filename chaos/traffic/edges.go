@@ -9,6 +9,7 @@ package traffic
 import (
 	"context"
 	"crypto/x509"
+	"errors"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -34,6 +35,9 @@ type Config struct {
 	// Unserved lists further addresses of the API, at which no edge should listen. Only SearchForEdges uses them.
 	Unserved []string
 	Dial     Dialer
+	// DialShared, if set, connects to the address that real clients use, and that all edges share. Addresses then lists
+	// each edge's own address, in the order of Edges.
+	DialShared Dialer
 	// Roots contains the CA of the edges' certificates.
 	Roots *x509.CertPool
 	// Timeout is how long to wait for a response. The default is calls.RequestTimeout.
@@ -87,6 +91,15 @@ func (c *Client) Request() Request { return c.cfg.Request }
 // EdgeIDs returns the ids of the edges that should serve the request.
 func (c *Client) EdgeIDs() []string { return c.cfg.Edges }
 
+// OwnAddress returns the address that only one edge has, and that real clients do not use. It returns "" if the edge is
+// reached at the clients' addresses.
+func (c *Client) OwnAddress(id string) string {
+	if i := slices.Index(c.cfg.Edges, id); i >= 0 && c.cfg.DialShared != nil {
+		return c.cfg.Addresses[i]
+	}
+	return ""
+}
+
 // attemptsPerEdge is how many connections ConnectToAllEdges opens for each edge, at most. The chance that so many
 // connections all miss one edge is about 1 in 160,000.
 const attemptsPerEdge = 12
@@ -101,7 +114,7 @@ func (c *Client) ConnectToAllEdges(ctx context.Context) history.Line {
 	attempts := attemptsPerEdge * max(len(c.cfg.Edges), len(c.cfg.Addresses), 2)
 	schedule := pace.Schedule{Every: 20 * time.Millisecond, InFlight: 32, Queue: true, Count: attempts}
 	schedule.Run(searching, func(int, time.Time) {
-		line := c.send(searching, nil, AnyEdge)
+		line, _ := c.send(searching, nil, AnyEdge)
 		mu.Lock()
 		defer mu.Unlock()
 		if line.Outcome == history.OK || last.Outcome != history.OK {
@@ -133,11 +146,13 @@ func (c *Client) SawUnnamedEdge() bool {
 // times. If there is no open connection to that edge, the new connection may lead to another edge. The
 // result's Target names the edge that responded.
 func (c *Client) Send(ctx context.Context, id string) history.Line {
-	return c.send(ctx, c.takeIdleConn(id), id)
+	line, _ := c.send(ctx, c.takeIdleConn(id), id)
+	return line
 }
 
-// send sends the request over conn, or over a new connection if conn is nil.
-func (c *Client) send(ctx context.Context, conn *connection, id string) history.Line {
+// send sends the request over conn, or over a new connection if conn is nil. refused is true if nothing listens at the
+// address of the new connection.
+func (c *Client) send(ctx context.Context, conn *connection, id string) (_ history.Line, refused bool) {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
 	defer cancel()
 	line := history.Line{Kind: history.Request, Target: id, Key: c.cfg.Request.String(), Outcome: history.Failed}
@@ -146,18 +161,19 @@ func (c *Client) send(ctx context.Context, conn *connection, id string) history.
 		opened, err := c.transport.NewClientConn(ctx, c.cfg.Request.scheme(), address)
 		if err != nil {
 			line.Error = err.Error()
-			return line
+			failure, ok := errors.AsType[*net.OpError](err)
+			return line, ok && failure.Op == "dial" && !failure.Timeout()
 		}
 		conn = &connection{opened, address}
 	}
 	if err := c.cfg.Request.RoundTrip(ctx, conn, &line); err != nil {
 		_ = conn.Close()
 		line.Error = err.Error()
-		return line
+		return line, false
 	}
 	c.counter.add(line)
 	c.putIdleConn(conn, line.Target, id)
-	return line
+	return line, false
 }
 
 // findEdge returns the edge with an id, or nil if it has never responded. The caller holds mu.

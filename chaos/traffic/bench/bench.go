@@ -8,6 +8,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/posternhq/postern/chaos/history"
@@ -34,6 +35,8 @@ type Config struct {
 	MaxErrors *float64
 	// AllowStale accepts edges that lack the cluster's newest version.
 	AllowStale bool
+	// Leaderless is true if the cluster has no leader, so that its newest version is unknown.
+	Leaderless bool
 	// Accept names the doubts that do not make the result inconclusive.
 	Accept []string
 
@@ -61,7 +64,7 @@ const latencyLoad = 0.8
 func Run(ctx context.Context, c Config) (*Report, error) {
 	client := c.Target.Client
 	var propagation *adminv1.WaitResponse
-	if !c.AllowStale {
+	if !c.AllowStale && !c.Leaderless {
 		var err error
 		if propagation, err = awaitEdges(ctx, c.Admin); err != nil {
 			return nil, err
@@ -73,7 +76,7 @@ func Run(ctx context.Context, c Config) (*Report, error) {
 	}
 	behind := client.WatchReserves(ctx, reserves.Config{
 		Admin:            c.Admin,
-		AllowSilentEdges: c.AllowStale,
+		AllowSilentEdges: c.AllowStale || c.acceptsDeadEdges(),
 		ErrorLimit:       new(c.errorLimit() / 100),
 	})
 	defer behind.Close()
@@ -86,6 +89,11 @@ func Run(ctx context.Context, c Config) (*Report, error) {
 	report.Request = request.String()
 	report.expect(client.EdgeIDs())
 	report.byAddress = c.Target.IsURL && len(client.EdgeIDs()) == 0
+	if c.acceptsDeadEdges() {
+		for edge := range report.Diverted {
+			checks = slices.DeleteFunc(checks, func(a traffic.AddressCheck) bool { return a.Address == client.OwnAddress(edge) })
+		}
+	}
 	report.addresses = checks
 	report.propagation = propagation
 	report.canaryPercent = c.Target.CanaryPercent

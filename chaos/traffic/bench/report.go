@@ -26,6 +26,8 @@ type Report struct {
 	Latency      Latencies      `json:"latency_ms"`
 	Results      []Result       `json:"results"`
 	Edges        map[string]int `json:"responses_by_edge"`
+	// Diverted counts, for each edge, the requests that another edge answered because that edge was gone.
+	Diverted map[string]int `json:"diverted_from_edge,omitempty"`
 	// Missing lists the edges that never responded.
 	Missing  []string `json:"missing_edges,omitempty"`
 	Failure  string   `json:"first_failure,omitempty"`
@@ -91,6 +93,7 @@ func newReport(rate float64, phases ...*traffic.Totals) *Report {
 		Latency:    Latencies{P50: at(0.5), P90: at(0.9), P99: at(0.99), P999: at(0.999), Max: at(1)},
 		Results:    []Result{},
 		Edges:      map[string]int{},
+		Diverted:   map[string]int{},
 		successes:  map[string]int{},
 		last:       phases[len(phases)-1],
 		// An edge's version never goes back.
@@ -103,6 +106,9 @@ func newReport(rate float64, phases ...*traffic.Totals) *Report {
 		r.Failure = cmp.Or(r.Failure, phase.Failure)
 		for result, n := range phase.Results {
 			results[result] += n
+		}
+		for edge, n := range phase.Diverted {
+			r.Diverted[edge] += n
 		}
 		for edge, n := range phase.Edges {
 			r.Edges[edge] += n

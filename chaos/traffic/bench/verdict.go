@@ -30,6 +30,7 @@ func (c *Config) judge(r *Report, interrupted bool) evidence.Result {
 		complete.Observe("")
 	}
 	requireEdges(&result, r)
+	c.judgeDeadEdges(&result, r)
 	c.requireNewestVersion(&result, r)
 	requireBothDeployments(&result, r)
 	c.requireAddresses(&result, r)
@@ -49,6 +50,9 @@ func (c *Config) judge(r *Report, interrupted bool) evidence.Result {
 
 func requireEdges(result *evidence.Result, r *Report) {
 	text := "Every edge responds"
+	if len(r.Diverted) > 0 {
+		text = "Every remaining edge responds"
+	}
 	if r.byAddress {
 		text = "The URL responds"
 		result.AddLimit("Requests were spread over connections to the URL's addresses, so some edges may have got none.")
@@ -57,13 +61,43 @@ func requireEdges(result *evidence.Result, r *Report) {
 	switch {
 	case len(r.Edges) == 0 && r.count(isFromNoEdge) == 0:
 		responds.Fail("No request got a response.")
-	case len(r.Missing) > 0:
+	case slices.ContainsFunc(r.Missing, func(edge string) bool { return r.Diverted[edge] == 0 }):
 		responds.Miss("No response came from %s. Check `postern status`, and that edges run with --postern-headers=on.",
 			strings.Join(r.Missing, ", "))
 	case len(r.expected) == 0 && !r.byAddress:
 		responds.Miss("The cluster did not list its edges, so some may have got no request. The caller needs postern:Status.")
 	default:
 		responds.Observe("")
+	}
+}
+
+// doubtDeadEdge names the doubt about an edge whose requests went to the other edges.
+const doubtDeadEdge = "dead-edge"
+
+func (c *Config) acceptsDeadEdges() bool { return slices.Contains(c.Accept, doubtDeadEdge) }
+
+// judgeDeadEdges judges the requests that other edges answered in place of a dead edge. Clients notice nothing of those,
+// so the figures omit them. For the exit code, they count against the limits unless the user accepts dead edges.
+func (c *Config) judgeDeadEdges(result *evidence.Result, r *Report) {
+	if len(r.Diverted) == 0 {
+		return
+	}
+	diverted := 0
+	for _, n := range r.Diverted {
+		diverted += n
+	}
+	percent := 100 * float64(diverted) / float64(r.Requests+r.Unsent)
+	text := fmt.Sprintf("%s could not be reached, so other edges took over %.3g%% of the requests.",
+		strings.Join(slices.Sorted(maps.Keys(r.Diverted)), ", "), percent)
+	exceedsLimit := c.MaxErrors != nil && r.ErrorPercent+percent > *c.MaxErrors || c.MaxP99 != nil && percent > 1
+	switch {
+	case exceedsLimit && !c.acceptsDeadEdges():
+		result.Require("Every edge serves its share of the requests").Fail(
+			"%s To judge only what clients notice, pass --accept %s.", text, doubtDeadEdge)
+	case c.acceptsDeadEdges() || c.MaxErrors == nil || len(r.Missing) > 0:
+		result.AddDoubt(doubtDeadEdge, "%s", text)
+	default:
+		result.Exclude("%s", text)
 	}
 }
 

@@ -136,3 +136,26 @@ func TestRefusalWithStatus200IsFailure(t *testing.T) {
 		t.Errorf("one of four requests was refused with the status 200: got %g%% errors, want 25%%", got)
 	}
 }
+
+func TestExitCodeForADeadEdge(t *testing.T) {
+	for name, test := range map[string]struct {
+		config Config
+		code   int
+	}{
+		"no limit":         {Config{}, 2},
+		"a limit":          {Config{MaxErrors: new(5.0)}, 1},
+		"a generous limit": {Config{MaxErrors: new(60.0)}, 2},
+		"a latency limit":  {Config{MaxP99: new(time.Second)}, 1},
+		"accepted":         {Config{MaxErrors: new(0.0), Accept: []string{doubtDeadEdge}}, 0},
+	} {
+		r := healthyReport()
+		r.Requests = 10
+		r.Diverted = map[string]int{"edge2": 5}
+		r.expect([]string{"edge1", "edge2"})
+		result := test.config.judge(r, false)
+		result.Accept(test.config.Accept)
+		if got := result.Status().ExitCode(); got != test.code {
+			t.Errorf("%s: the exit code is %d, want %d: %s", name, got, test.code, result.Summary())
+		}
+	}
+}

@@ -39,6 +39,10 @@ func (c *Config) requireNewestVersion(result *evidence.Result, r *Report) {
 	}
 	newest := r.propagation.GetIndex()
 	current := result.Require("Every edge serves the configuration that the cluster had at the start").Routine()
+	if c.Leaderless {
+		current.Miss("The cluster has no leader, so its newest version is unknown. To accept any version, pass --allow-stale.")
+		return
+	}
 	for _, edge := range slices.Sorted(maps.Keys(r.oldestVersions)) {
 		rejects := func(p *adminv1.Place) bool { return p.GetId() == edge && p.GetState() == "nacked" }
 		switch version := r.oldestVersions[edge]; {

@@ -14,9 +14,11 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/chaos/traffic"
+	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/vpc/vpcclient"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -54,7 +56,10 @@ func (c *Caller) placeClient(ctx context.Context, from string) (vpcclient.Placem
 		Elsewhere:       func(w vpcclient.Where) netx.Network { return vpcclient.Through(c.Cluster.Connect, w) },
 		AllowIncomplete: true,
 	}
-	return placer.Place(ctx, vpcclient.Where{VPC: from})
+	// The placer falls back to a stale read by itself, and only then knows that it cannot wait for the edges.
+	md, _ := metadata.FromOutgoingContext(ctx)
+	md.Delete(envelope.Consistency)
+	return placer.Place(metadata.NewOutgoingContext(ctx, md), vpcclient.Where{VPC: from})
 }
 
 // trafficConfig returns the configuration of a placed client that trusts the cluster's CA. It lacks the addresses.

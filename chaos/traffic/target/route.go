@@ -221,6 +221,9 @@ func zonesOf(edge *adminv1.Place) []string {
 	return strings.FieldsFunc(edge.GetAz(), func(r rune) bool { return r == ',' })
 }
 
+// publicAddress is the address that the names of public APIs resolve to. All edges share it.
+const publicAddress = "127.0.0.1:443"
+
 // usePublicAddresses sets the edges that serve public APIs, and their addresses, in config.
 func (r *Route) usePublicAddresses(edges []*adminv1.Place, config *traffic.Config) {
 	for _, edge := range edges {
@@ -231,10 +234,14 @@ func (r *Route) usePublicAddresses(edges []*adminv1.Place, config *traffic.Confi
 	}
 	if len(config.Addresses) > 0 && r.Client.Via == nil {
 		config.Dial = dialDirectly
+		if !r.Client.Real {
+			config.DialShared = func(ctx context.Context, network, _ string) (net.Conn, error) {
+				return r.Client.Dial(ctx, network, publicAddress)
+			}
+		}
 		return
 	}
-	// This is the address that the names of public APIs resolve to. All edges share it.
-	config.Addresses = []string{"127.0.0.1:443"}
+	config.Addresses = []string{publicAddress}
 }
 
 // addressOf turns the address on which a place listens into an address to dial. If the place listens on all addresses

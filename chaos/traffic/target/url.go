@@ -80,7 +80,7 @@ func (c *Caller) OpenURL(ctx context.Context, u URL) (*Target, error) {
 	edges := edgesAmong(places)
 	switch {
 	case slices.ContainsFunc(addresses, r.Client.IsBalancer):
-	case slices.Equal(config.Addresses, []string{"127.0.0.1:443"}):
+	case slices.Equal(config.Addresses, []string{publicAddress}):
 		config.Addresses = nil
 		r.usePublicAddresses(edges, &config)
 	default:

@@ -25,7 +25,7 @@ type benchCmd struct {
 	Connections int            `default:"32" help:"Largest number of requests in flight. Each has its own connection." placeholder:"N"`
 	MaxP99      *time.Duration `name:"max-p99" help:"Exit with code 1 if the 99th percentile of the latency is longer than this." placeholder:"DURATION"`
 	MaxErrors   *float64       `type:"percent" help:"Exit with code 1 if a larger percentage of the requests gets no response or an error, even one with the status 200." placeholder:"PERCENT"`
-	AllowStale  bool           `help:"Accept edges that lack the cluster's newest version, for example during a network partition."`
+	AllowStale  bool           `help:"Accept edges that lack the cluster's newest version, for example during a network partition or without a leader."`
 	History     string         `help:"Write every request to this new file, in the format of an experiment's history.jsonl." placeholder:"FILE" type:"path"`
 }
 
@@ -45,6 +45,9 @@ Exit codes:
   0  Every edge and address responded, and the rate and the limits were met.
   1  A limit was exceeded, an address is dead, or an edge failed every request.
   2  Evidence is missing, or --accept does not name a doubt.
+
+Errors and latency are those of a client at the API's address. If an edge is dead and the others take over its requests,
+those requests are no errors, but count against the limits unless you pass --accept dead-edge.
 
 Latency counts from the time at which a request was due. Without --rate, the first half of the run finds the highest
 throughput, and the second half measures the latency at 80% of that throughput.
@@ -76,6 +79,7 @@ func (c *benchCmd) Run(ctx context.Context, g *cli.Globals) error {
 		return err
 	}
 	defer closeConn()
+	ctx, leaderless := c.ReadStaleIfLeaderless(ctx, conn)
 	opened, err := c.openTarget(ctx, conn)
 	if err != nil {
 		return err
@@ -91,6 +95,7 @@ func (c *benchCmd) Run(ctx context.Context, g *cli.Globals) error {
 		MaxP99:      c.MaxP99,
 		MaxErrors:   c.MaxErrors,
 		AllowStale:  c.AllowStale,
+		Leaderless:  leaderless,
 		Accept:      c.Accept,
 		OpenHistory: func() (*history.Recorder, error) { return newHistory(c.History, nil) },
 		Progress:    progress.showLoad,

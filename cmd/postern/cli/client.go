@@ -15,14 +15,18 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/resolver"
 	"google.golang.org/grpc/resolver/manual"
+	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/controlplane/api/grpcsig"
+	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/internal/channel"
 	"github.com/posternhq/postern/internal/file/textfile"
 	"github.com/posternhq/postern/internal/outage"
@@ -35,6 +39,9 @@ import (
 type Client struct {
 	API    []string `name:"api" env:"POSTERN_API,AWS_ENDPOINT_URL" default:"http://127.0.0.1:4780" help:"URL of the cluster's AWS-compatible API. The default is the endpoint_url in the AWS CLI's configuration file, or http://127.0.0.1:4780. Given several URLs, separated by commas, the command uses the first node that is reachable and has a leader. Requests are signed with the access key that the AWS CLI would use, from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY or from a profile." placeholder:"URL"`
 	CAFile string   `name:"api-ca" env:"POSTERN_API_CA,AWS_CA_BUNDLE" help:"CA certificate for an https URL: ca.pem in a node's data directory. By default the system's CAs are trusted." placeholder:"FILE"`
+
+	// readsStale makes AWS clients ask for stale reads.
+	readsStale bool
 }
 
 // dial returns a connection; nothing is sent until the first call.
@@ -127,6 +134,18 @@ func (f *Client) Conn() (grpc.ClientConnInterface, func(), error) {
 		return nil, nil, err
 	}
 	return conn, func() { _ = conn.Close() }, nil
+}
+
+// ReadStaleIfLeaderless reports whether the node of conn lacks a leader. In that case, the node answers from its own copy
+// the gRPC calls that use the returned context, and the calls of the AWS clients that f configures afterwards.
+func (f *Client) ReadStaleIfLeaderless(ctx context.Context, conn grpc.ClientConnInterface) (context.Context, bool) {
+	// An ordinary read waits for an election, and also fails at a node that has not noticed the loss of its leader yet.
+	_, err := adminv1.NewAdminClient(conn).GetSettings(ctx, &adminv1.GetSettingsRequest{})
+	if code := status.Code(err); code != codes.Unavailable && code != codes.DeadlineExceeded {
+		return ctx, false
+	}
+	f.readsStale = true
+	return metadata.AppendToOutgoingContext(ctx, envelope.Consistency, "stale"), true
 }
 
 // AsCaller sets the account and region for which a call is made.
@@ -249,6 +268,9 @@ func (f *Client) awsConfig(region string, keys aws.CredentialsProvider) (aws.Con
 	}
 	out := aws.Config{BaseEndpoint: aws.String(strings.TrimSuffix(f.API[0], "/")), Region: region, Credentials: keys}
 	out.AppID = outage.ExemptApp
+	if f.readsStale {
+		out.APIOptions = append(out.APIOptions, smithyhttp.SetHeaderValue(envelope.Consistency, "stale"))
+	}
 	transport := awshttp.NewBuildableClient().GetTransport()
 	if strings.HasPrefix(f.API[0], "https:") {
 		config, err := f.tls()

@@ -44,6 +44,7 @@ var otherDoubts = []manualEntry{
 	{"dns-profile", "staleness, chaos sweep", "The limit held under a fast DNS profile, but AWS's delays could exceed it."},
 	{"failed-requests", "staleness, chaos run", "Requests failed in the middle of a change, or without a probe that judges errors."},
 
+	{"dead-edge", "api bench", "An edge could not be reached, and the other edges took over its requests."},
 	{"not-from-api", "api bench", "Some responses came from a load balancer or another server instead of the API."},
 	{"other-address", "api bench", "The API's name resolves to another endpoint than the one that got the load."},
 	{"redirects", "api bench", "Some responses were redirects, which may lead to a login page or an error page."},
