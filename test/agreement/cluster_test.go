@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/x509"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -28,7 +27,6 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	"github.com/posternhq/postern/test/clusters"
 	"github.com/posternhq/postern/test/issuertest"
-	"github.com/posternhq/postern/test/poll"
 )
 
 const (
@@ -65,23 +63,13 @@ func (c *cluster) takeTurn() (done func()) {
 func startCluster(t *testing.T) *cluster {
 	c := &cluster{ctx: t.Context(), dir: t.TempDir(), roots: x509.NewCertPool(), explaining: make(chan struct{}, 12)}
 	c.issuer = issuertest.Start(t)
-	readyFile := filepath.Join(t.TempDir(), "ready.json")
-	cmd := exec.Command(*binaryFlag, "cluster", "up", "--foreground", "--dir", c.dir, "--ready-file", readyFile,
+	cmd := exec.Command(*binaryFlag, "cluster", "up", "--foreground", "--dir", c.dir,
 		"--nodes", "1", "--edges", "2", "--ports", "auto", "--dns-profile", "instant", "--strict",
 		"--issuer", issuerURL+"="+c.issuer.URL)
 	cmd.Stderr = t.Output()
 	stopWithParent(cmd)
-	check(cmd.Start())
-	t.Cleanup(func() {
-		if err := errors.Join(cmd.Process.Signal(os.Interrupt), cmd.Wait()); err != nil {
-			t.Errorf("stop the cluster: %v", err)
-		}
-		c.reportCrashes(t)
-	})
-	poll.Until(t, "the cluster is ready", func() bool {
-		ready, err := os.ReadFile(readyFile)
-		return err == nil && json.Unmarshal(ready, &c.Addresses) == nil
-	})
+	t.Cleanup(func() { c.reportCrashes(t) })
+	clusters.Serve(t, cmd, &c.Addresses)
 	c.roots.AppendCertsFromPEM(must(os.ReadFile(c.CA)))
 	c.conn = must(channel.ToCluster("passthrough:///"+c.API, insecure.NewCredentials()))
 	c.admin = adminv1.NewAdminClient(c.conn)

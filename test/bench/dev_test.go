@@ -4,47 +4,27 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
-	"slices"
-	"syscall"
 	"testing"
 	"time"
+
+	"github.com/posternhq/postern/test/clusters"
 )
 
 // dev starts `postern dev` as a new user does, but on free ports, and returns
-// once it is ready.
-func dev(b *testing.B, more ...string) (*exec.Cmd, time.Duration) {
+// once it is ready. It decodes the ready file into ready, which may be nil.
+func dev(b *testing.B, ready any, more ...string) (*clusters.Background, time.Duration) {
 	b.Helper()
-	ready := filepath.Join(b.TempDir(), "ready.json")
-	if i := slices.Index(more, "--ready-file"); i >= 0 {
-		ready = more[i+1]
-	}
 	cmd := exec.Command(build(b), append([]string{"dev", "--listen-api", "127.0.0.1:0", "--listen-grpc", "127.0.0.1:0", "--listen-admin", "127.0.0.1:0",
-		"--listen-dns", "127.0.0.1:0", "--authority-port", "0", "--listen-proxy", "127.0.0.1:0", "--edge-port", "0", "--ready-file", ready, "-o", "json"}, more...)...)
+		"--listen-dns", "127.0.0.1:0", "--authority-port", "0", "--listen-proxy", "127.0.0.1:0", "--edge-port", "0", "-o", "json"}, more...)...)
 	cmd.Stderr = os.Stderr
 	began := time.Now()
-	if err := cmd.Start(); err != nil {
-		b.Fatal(err)
-	}
-	b.Cleanup(func() { _ = cmd.Process.Kill() })
-	for ctx := soon(b); ; {
-		if _, err := os.Stat(ready); err == nil {
-			return cmd, time.Since(began)
-		}
-		select {
-		case <-ctx.Done():
-			b.Fatal("postern dev is not ready")
-		case <-time.After(time.Millisecond):
-		}
-	}
+	running := clusters.Serve(b, cmd, ready)
+	return running, time.Since(began)
 }
 
-func stop(b *testing.B, cmd *exec.Cmd) {
+func stop(b *testing.B, cmd *clusters.Background) {
 	b.Helper()
-	if err := cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		b.Fatal(err)
-	}
-	if err := cmd.Wait(); err != nil {
+	if err := cmd.Stop(); err != nil {
 		b.Errorf("postern dev ended with %v", err)
 	}
 }
@@ -55,7 +35,7 @@ func BenchmarkDevReady(b *testing.B) {
 	build(b)
 	var all []time.Duration
 	for b.Loop() {
-		cmd, took := dev(b)
+		cmd, took := dev(b, nil)
 		all = append(all, took)
 		b.StopTimer()
 		stop(b, cmd)
@@ -73,7 +53,7 @@ const idle = 10 * time.Second
 // Limit: 150 MB.
 func BenchmarkDevIdle(b *testing.B) {
 	needsProc(b)
-	cmd, _ := dev(b)
+	cmd, _ := dev(b, nil)
 	began, used := time.Now(), processor(b, cmd.Process.Pid)
 	for b.Loop() {
 		time.Sleep(idle) // this measures the cluster while nothing happens

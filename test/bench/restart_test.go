@@ -1,10 +1,8 @@
 package bench
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/http"
-	"os"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -27,7 +25,7 @@ func BenchmarkRestart(b *testing.B) {
 			fill(b, data, apis)
 			var all, used []time.Duration
 			for b.Loop() {
-				cmd, took := dev(b, "--data", data)
+				cmd, took := dev(b, nil, "--data", data)
 				all, used = append(all, took), append(used, processor(b, cmd.Process.Pid))
 				b.StopTimer()
 				stop(b, cmd)
@@ -43,16 +41,8 @@ func BenchmarkRestart(b *testing.B) {
 // fill creates a cluster with deployed APIs in a data directory, and stops the cluster.
 func fill(b *testing.B, data string, apis int) {
 	b.Helper()
-	ready := filepath.Join(b.TempDir(), "ready.json")
-	cmd, _ := dev(b, "--data", data, "--ready-file", ready)
-	text, err := os.ReadFile(ready)
-	if err != nil {
-		b.Fatal(err)
-	}
 	var addresses struct{ API string }
-	if err := json.Unmarshal(text, &addresses); err != nil {
-		b.Fatal(err)
-	}
+	cmd, _ := dev(b, &addresses, "--data", data)
 	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 64}}
 	call := func(method, path string, in, out any) error {
 		_, err := tenant.AWS(soon(b), client, addresses.API, method, path, in, out)

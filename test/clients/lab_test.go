@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -16,7 +15,6 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -109,7 +107,7 @@ type lab struct {
 
 	once   sync.Once
 	err    error
-	dev    *exec.Cmd
+	dev    *clusters.Background
 	output bytes.Buffer
 	addr   local.Addresses
 
@@ -151,29 +149,16 @@ func (l *lab) start(ctx context.Context) error {
 	if err := errors.Join(os.Mkdir(l.home, 0o700), l.user.own(l.home)); err != nil {
 		return err
 	}
-	ready := filepath.Join(l.home, "ready.json")
-	l.dev = l.command(context.WithoutCancel(ctx), binary, "dev", "--nodes", "1", "--edges", "2", "--dns-profile", "instant", "--ports", "auto", "--ready-file", ready)
-	l.dev.Env = append(l.dev.Env, "AWS_SESSION_TOKEN="+shellSecret, "GITHUB_TOKEN="+shellSecret)
-	l.dev.Stdout, l.dev.Stderr = &l.output, &l.output
-	if err := l.dev.Start(); err != nil {
+	dev := l.command(context.WithoutCancel(ctx), binary, "dev", "--nodes", "1", "--edges", "2", "--dns-profile", "instant", "--ports", "auto")
+	dev.Env = append(dev.Env, "AWS_SESSION_TOKEN="+shellSecret, "GITHUB_TOKEN="+shellSecret)
+	dev.Stdout, dev.Stderr = &l.output, &l.output
+	var err error
+	if l.dev, err = clusters.Launch(ctx, dev, l.home, &l.addr); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	for {
-		data, err := os.ReadFile(ready)
-		if err == nil {
-			if err := json.Unmarshal(data, &l.addr); err != nil {
-				return err
-			}
-			return l.deploy(ctx)
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("postern dev is not ready: %w", err)
-		case <-time.After(10 * time.Millisecond):
-		}
-	}
+	return l.deploy(ctx)
 }
 
 // deploy creates a private API that serves only the client's address in the VPC.
@@ -229,13 +214,10 @@ func (l *lab) call(ctx context.Context, method, path string, in, out any) error 
 }
 
 func (l *lab) stop() error {
-	if l.dev == nil || l.dev.Process == nil {
+	if l.dev == nil {
 		return nil
 	}
-	if err := l.dev.Process.Signal(syscall.SIGTERM); err != nil {
-		return err
-	}
-	return l.dev.Wait()
+	return l.dev.Stop()
 }
 
 // files returns the directory that contains the test data.

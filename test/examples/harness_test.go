@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -105,27 +104,11 @@ func start(t *testing.T, flags ...string) (first, second *account) {
 
 // background runs a command that has the flag --ready-file until the test ends. It waits for that file, and
 // returns its content.
-func background(t *testing.T, env []string, binary string, args ...string) (ready []byte) {
+func background(t *testing.T, env []string, binary string, args ...string) (ready json.RawMessage) {
 	t.Helper()
-	file := filepath.Join(t.TempDir(), "ready.json")
-	cmd := exec.CommandContext(context.WithoutCancel(t.Context()), binary, append(args, "--ready-file", file)...)
+	cmd := exec.CommandContext(context.WithoutCancel(t.Context()), binary, args...)
 	cmd.Env = env
-	var output strings.Builder
-	cmd.Stdout = &output
-	cmd.Stderr = &output
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := errors.Join(cmd.Process.Signal(os.Interrupt), cmd.Wait()); err != nil || t.Failed() {
-			t.Logf("postern %s: %v\n%s", args[0], err, output.String())
-		}
-	})
-	poll.Until(t, "postern "+args[0]+" is ready", func() bool {
-		var err error
-		ready, err = os.ReadFile(file)
-		return err == nil && json.Valid(ready)
-	})
+	clusters.Serve(t, cmd, &ready)
 	return ready
 }
 

@@ -1,11 +1,7 @@
 package procs_test
 
 import (
-	"encoding/json"
-	"os"
 	"os/exec"
-	"path/filepath"
-	"syscall"
 	"testing"
 	"time"
 
@@ -55,26 +51,13 @@ func TestStopBreaksNoCall(t *testing.T) {
 // TestStopOfDevBreaksNoCall checks the same for a cluster in one process: calls in
 // flight finish before any of its nodes stops.
 func TestStopOfDevBreaksNoCall(t *testing.T) {
-	ready := filepath.Join(t.TempDir(), "ready.json")
 	cmd := exec.CommandContext(t.Context(), binary, "dev", "--nodes", "3", "--listen-api", "127.0.0.1:0", "--listen-grpc", "127.0.0.1:0", "--listen-admin", "127.0.0.1:0",
-		"--listen-dns", "127.0.0.1:0", "--authority-port", "0", "--edge-port", "0", "--listen-proxy", "127.0.0.1:0", "--ready-file", ready)
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+		"--listen-dns", "127.0.0.1:0", "--authority-port", "0", "--edge-port", "0", "--listen-proxy", "127.0.0.1:0")
 	var api struct{ API string }
-	eventually(t, "the cluster is ready", func() error {
-		data, err := os.ReadFile(ready)
-		if err != nil {
-			return err
-		}
-		return json.Unmarshal(data, &api)
-	})
+	dev := clusters.Serve(t, cmd, &api)
 	calls := callers.Start(t, []string{api.API}, 8)
 	calls.More(t, 100)
-	if err := cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Wait(); err != nil {
+	if err := dev.Stop(); err != nil {
 		t.Errorf("dev: %v", err)
 	}
 	calls.Stop()

@@ -1,15 +1,10 @@
 package procs_test
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"net/http"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"strconv"
-	"syscall"
 	"testing"
 	"time"
 
@@ -28,35 +23,9 @@ type lab struct {
 // startLab starts `postern dev` with free ports.
 func startLab(t *testing.T) lab {
 	t.Helper()
-	ready := filepath.Join(t.TempDir(), "lab.json")
-	cmd := exec.Command(binary, "dev", "--ports", "auto", "--ready-file", ready, "--dns-profile", "instant")
-	var output bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &output, &output
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }()
-	t.Cleanup(func() {
-		_ = cmd.Process.Signal(syscall.SIGTERM)
-		if err := <-ended; err != nil {
-			t.Errorf("postern dev: %v\n%s", err, output.String())
-		}
-	})
+	cmd := exec.Command(binary, "dev", "--ports", "auto", "--dns-profile", "instant")
 	var l lab
-	eventually(t, "the ready file", func() error {
-		select {
-		case err := <-ended:
-			ended <- err
-			t.Fatalf("postern dev ended: %v\n%s", err, output.String())
-		default:
-		}
-		data, err := os.ReadFile(ready)
-		if err != nil {
-			return err
-		}
-		return json.Unmarshal(data, &l.addresses)
-	})
+	clusters.Serve(t, cmd, &l.addresses)
 	node := &processes.Process{ID: "n1", API: l.addresses.API}
 	l.Cluster = &clusters.Cluster{Nodes: []*processes.Process{node}, Dir: l.addresses.Data}
 	return l

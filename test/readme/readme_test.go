@@ -5,17 +5,16 @@ package readme
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
+	"github.com/posternhq/postern/test/clusters"
 	"github.com/posternhq/postern/test/optional"
 )
 
@@ -46,7 +45,7 @@ func session(t *testing.T, text string, args ...string) string {
 	install(t, binary)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	startDev(t, ctx, binary, filepath.Join(dir, "ready.json"), args...)
+	startDev(t, ctx, binary, dir, args...)
 	return script(t, dir, text)
 }
 
@@ -134,50 +133,17 @@ func TestTour(t *testing.T) {
 }
 
 // startDev starts a strict cluster on the default ports and stops it at the test's end.
-func startDev(t *testing.T, ctx context.Context, binary, ready string, args ...string) {
+func startDev(t *testing.T, ctx context.Context, binary, dir string, args ...string) {
 	t.Helper()
 	// Not bound to ctx, which ends before the cleanup: the cluster should stop
 	// gracefully.
-	dev := exec.Command(binary, append([]string{"dev", "--strict", "--ready-file", ready}, args...)...)
-	var output bytes.Buffer
-	dev.Stdout, dev.Stderr = &output, &output
-	if err := dev.Start(); err != nil {
+	dev := exec.Command(binary, append([]string{"dev", "--strict"}, args...)...)
+	running, err := clusters.Launch(ctx, dev, dir, new(map[string]any))
+	if err != nil {
+		if strings.Contains(err.Error(), "address already in use") {
+			optional.Missing(t, "the documents use the default ports, and something listens on one of them")
+		}
 		t.Fatal(err)
 	}
-	ended := make(chan error, 1)
-	go func() { ended <- dev.Wait() }()
-	t.Cleanup(func() {
-		_ = dev.Process.Signal(syscall.SIGTERM)
-		select {
-		case err := <-ended:
-			if err != nil && !t.Skipped() {
-				t.Errorf("postern dev ended with %v\n%s", err, output.String())
-			}
-		case <-time.After(30 * time.Second):
-			_ = dev.Process.Kill()
-			t.Errorf("postern dev did not stop: %v\n%s", <-ended, output.String())
-		}
-	})
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		if data, err := os.ReadFile(ready); err == nil {
-			var addresses map[string]any
-			if err := json.Unmarshal(data, &addresses); err != nil {
-				t.Fatalf("ready file: %v", err)
-			}
-			return
-		}
-		select {
-		case err := <-ended:
-			ended <- err
-			if strings.Contains(output.String(), "address already in use") {
-				optional.Missing(t, "the documents use the default ports, and something listens on one of them")
-			}
-			t.Fatalf("postern dev ended before it was ready: %v\n%s", err, output.String())
-		case <-ctx.Done():
-			t.Fatalf("postern dev did not become ready\n%s", output.String())
-		case <-tick.C:
-		}
-	}
+	running.StopAfter(t)
 }

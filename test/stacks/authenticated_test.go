@@ -5,9 +5,7 @@ import (
 	"errors"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
-	"strings"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -86,22 +84,7 @@ func createUser(t *testing.T, client *iam.Client, name, action, resource string)
 // serveFunctions runs the deployed functions until the test ends. `postern server` runs none itself.
 func (l *lab) serveFunctions() {
 	l.Helper()
-	ready := filepath.Join(l.TempDir(), "ready.json")
-	serve := exec.CommandContext(context.WithoutCancel(l.Context()), l.binary, "function", "serve", "--ready-file", ready)
+	serve := exec.CommandContext(context.WithoutCancel(l.Context()), l.binary, "function", "serve")
 	serve.Env = append([]string{nodePath(l)}, l.env...)
-	var output strings.Builder
-	serve.Stdout = &output
-	serve.Stderr = &output
-	if err := serve.Start(); err != nil {
-		l.Fatal(err)
-	}
-	l.Cleanup(func() {
-		if err := errors.Join(serve.Process.Signal(os.Interrupt), serve.Wait()); err != nil || l.Failed() {
-			l.Logf("postern function serve: %v\n%s", err, output.String())
-		}
-	})
-	poll.Until(l, "the functions are served", func() bool {
-		_, err := os.Stat(ready)
-		return err == nil
-	})
+	clusters.Serve(l, serve, nil)
 }

@@ -4,8 +4,6 @@ package stacks
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -58,24 +56,10 @@ func nodePath(t testing.TB) string {
 func start(t testing.TB) *lab {
 	t.Helper()
 	binary := build(t)
-	ready := filepath.Join(t.TempDir(), "ready.json")
-	dev := exec.CommandContext(context.WithoutCancel(t.Context()), binary, "dev", "--nodes", "1", "--edges", "1", "--dns-profile", "instant", "--ports", "auto", "--ready-file", ready)
+	dev := exec.CommandContext(context.WithoutCancel(t.Context()), binary, "dev", "--nodes", "1", "--edges", "1", "--dns-profile", "instant", "--ports", "auto")
 	dev.Env = append(os.Environ(), nodePath(t))
-	var said strings.Builder
-	dev.Stdout, dev.Stderr = &said, &said
-	if err := dev.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := errors.Join(dev.Process.Signal(os.Interrupt), dev.Wait()); err != nil || t.Failed() {
-			t.Logf("%v\n%s", err, said.String())
-		}
-	})
 	var addresses struct{ API string }
-	poll.Until(t, "postern dev is ready", func() bool {
-		text, err := os.ReadFile(ready)
-		return err == nil && json.Unmarshal(text, &addresses) == nil
-	})
+	clusters.Serve(t, dev, &addresses)
 	return newLab(t, binary, "http://"+addresses.API)
 }
 
