@@ -289,6 +289,7 @@ func runOnProcesses(ctx, asked context.Context, cfg Config, s clusterUnderTest, 
 		defer sockets.Close()
 		session.Load = load.Config{
 			Members:   s.Members,
+			API:       s.APIAddress(),
 			Transport: sockets,
 			Mix:       load.DefaultMix,
 			Rate:      cfg.Rate,

@@ -27,11 +27,19 @@ func (o *Observer) Attach(recorder *history.Recorder) {
 
 // Add processes the next line of the history.
 func (o *Observer) Add(l history.Line) {
-	// The guarantees concern only the built-in load, whose correct responses are known.
-	if l.Kind != history.UserRequest && l.Kind != history.Unseen && l.Kind != history.PathChange {
+	if concernsGuarantees(l) {
 		o.Checkers.Add(l)
 	}
 	o.Measures.Add(l)
+}
+
+// concernsGuarantees reports whether the checkers can judge a line. They know the correct responses only for the built-in load,
+// and must know which node or DNS server has responded.
+func concernsGuarantees(l history.Line) bool {
+	if l.ViaService {
+		return l.Target == history.Edges
+	}
+	return l.Kind != history.UserRequest && l.Kind != history.Unseen && l.Kind != history.PathChange
 }
 
 // CallStats implements runner.Observer.

@@ -112,15 +112,15 @@ func (s *Stats) ErrorRate() float64 {
 // RoleOf returns the role of a process, which it derives from the name: "nodes", "edges" or "dns".
 func RoleOf(process string) string {
 	switch strings.TrimRight(process, "0123456789") {
-	case "n":
-		return "nodes"
+	case "n", history.Nodes:
+		return history.Nodes
 	case "edge", history.Edges:
 		return history.Edges
 	}
 	return "dns"
 }
 
-// All is the name that selects the requests to all processes.
+// All is the name that selects the requests to all services.
 const All = "all"
 
 // Own is the name that selects the requests of the user's own clients.
@@ -149,19 +149,20 @@ func UserGroupOf(name string) string {
 	return Own
 }
 
-// groupsOf returns the names under which a request is counted.
+// groupsOf returns the names under which a request is counted. A request that the load has reserved for one process says
+// nothing about the service, whose clients may never reach that process.
 func groupsOf(l history.Line) []string {
 	if l.Kind == history.UserRequest {
 		return []string{Own, UserGroupOf(l.Target)}
 	}
-	names := []string{All, l.Target}
-	if role := RoleOf(l.Target); role != l.Target {
-		names = append(names, role)
+	if !l.ViaService {
+		return []string{l.Target}
 	}
+	names := []string{All, l.Target}
 	switch l.Kind {
-	case history.Write, history.Once:
+	case history.Write:
 		names = append(names, Writes)
-	case history.Read, history.List:
+	case history.Read:
 		names = append(names, "reads")
 	}
 	return names

@@ -15,8 +15,11 @@ func TestTally(t *testing.T) {
 			l.Target = "edge2"
 		}
 		all.Add(l)
+		l.Target, l.ViaService = history.Edges, true
+		all.Add(l)
 	}
 	all.Add(history.Line{Kind: history.Invoke, Target: "edge2", Return: 1, Outcome: history.Unknown}) // refused at once
+	all.Add(history.Line{Kind: history.Invoke, Target: history.Edges, ViaService: true, Return: 1, Outcome: history.Unknown})
 	all.Add(history.Line{Kind: history.Forge, Target: "edge2", Outcome: history.Refused})
 	edges := all.StatsOf("edges")
 	if edges.Calls != 1001 || edges.Failed != 1 || edges.ErrorRate() < 0.09 || edges.ErrorRate() > 0.1 {

@@ -16,10 +16,17 @@ steady-state-hypothesis:
     provider: {type: postern, guarantee: 2}
 method:
 - type: action
+  name: make n1 the leader
+  provider: {type: postern, cluster: transfer n1}
+- type: action
   name: cut the leader and one follower apart
   pauses: {before: 1, after: 15}
-  provider: {type: postern, fault: links leader follower cut, for: 15s}
+  provider: {type: postern, fault: links n1 n3 cut, for: 15s}
 - type: probe
-  name: the writes at one node of three fail, and the others succeed
-  tolerance: [10, 45]
+  name: the clients of that follower get errors
+  tolerance: [30, 100]
+  provider: {type: postern, errors: n3}
+- type: probe
+  name: writes at the cluster's address succeed
+  tolerance: [0, 10]
   provider: {type: postern, errors: writes}

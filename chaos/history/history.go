@@ -180,6 +180,9 @@ type Line struct {
 	Value   string   `json:"value,omitempty"`
 	Values  []string `json:"values,omitempty"`
 	Members []string `json:"members,omitempty"`
+	// ViaService is true if the request went to the address of a service, as a user's request would. Target is then Edges,
+	// Nodes or DNS.
+	ViaService bool `json:"via_service,omitempty"`
 	// Version is the version in the response.
 	Version uint64 `json:"version,omitempty"`
 	// Term is the Raft term of a leader, or 0 if it is unknown.
@@ -225,7 +228,9 @@ const (
 	Clients = "clients"
 	// Edges is the Target of a call that any edge may answer.
 	Edges = "edges"
-	// DNS is the Target of a wait for name servers and resolvers.
+	// Nodes is the Target of a call to the cluster's API address.
+	Nodes = "nodes"
+	// DNS is the Target of a wait for name servers and resolvers, and of a query that any resolver may answer.
 	DNS = "dns"
 	// Settle is the Client name of the final wait for the newest version, which runs after the load has
 	// stopped.

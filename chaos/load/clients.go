@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/pace"
 	"github.com/posternhq/postern/internal/sched"
 )
@@ -37,15 +38,26 @@ type client struct {
 	every, delay time.Duration
 	// isScattered delays each operation by a random part of every.
 	isScattered bool
+	// isService is true if the target is the address of a service, and not one process.
+	isService bool
 	// do performs the operation number n. It receives a copy of the client with a random source of its own.
 	do     func(ctx context.Context, c *client, n int)
 	random *rand.Rand
 }
 
+// line returns the history line of an operation of the client.
+func (c *client) line(kind history.Kind, key, value string) history.Line {
+	return history.Line{Kind: kind, Client: c.name, Target: c.target.Name, ViaService: c.isService, Key: key, Value: value}
+}
+
 func (l *Load) ticks(n int) time.Duration { return time.Duration(n) * pace.IntervalForRate(l.cfg.Rate) }
 
+// fineInterval is the interval below which Mix.SamplesPerTick adds no samples.
+const fineInterval = 50 * time.Millisecond
+
 func (l *Load) sampleInterval() time.Duration {
-	return l.ticks(1) / time.Duration(l.cfg.Mix.SamplesPerTick)
+	tick := l.ticks(1)
+	return min(tick, max(tick/time.Duration(l.cfg.Mix.SamplesPerTick), fineInterval))
 }
 
 // clientsOf returns the clients that are reserved for one process. Those that add to the cluster's state act rarely.
@@ -74,7 +86,6 @@ func (l *Load) clientsOf(m Member) (all []client) {
 			client{name: "guest", do: l.invokePolicyAPI, every: l.ticks(1)},
 			client{name: "forger", do: l.sendForgedRequest, every: l.ticks(5)},
 			client{name: "insister", do: l.invokeWithMinVersion, every: l.ticks(4)},
-			client{name: "visitor", do: l.invokePrivateAPI, every: l.ticks(1)},
 		)
 	}
 	if m.DNS != "" {
@@ -107,6 +118,10 @@ func (l *Load) runClient(ctx context.Context, c client) {
 		first = first.Add(time.Duration(clock.Below(int64(tick))))
 	}
 	schedule := pace.Schedule{Start: first.Add(-c.every), Every: c.every, InFlight: maxInFlight, Sched: clock, Rest: l.cfg.Rest}
+	if c.isService {
+		// Hanging requests must not displace new ones, or an outage would count for less than its duration.
+		schedule.InFlight += int(2 * requestTimeout / c.every)
+	}
 	schedule.Run(ctx, func(n int, _ time.Time) {
 		own := c
 		own.random = rand.New(rand.NewPCG(seed, uint64(n)))

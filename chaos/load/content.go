@@ -50,9 +50,7 @@ func (l *Load) uploadObject(ctx context.Context, c *client, _ int) {
 	// count from 0 and would reuse keys.
 	key := fmt.Sprintf("%s-%d", c.target.Name, l.cfg.Record.Now())
 	content := bytes.Repeat([]byte(key), 100)
-	answered := l.cfg.Record.BeginCall(history.Line{
-		Kind: history.Upload, Client: c.name, Target: c.target.Name, Key: key, Value: hashOf(content),
-	})
+	answered := l.cfg.Record.BeginCall(c.line(history.Upload, key, hashOf(content)))
 	_, version, err := l.callS3(ctx, c.target, http.MethodPut, key, content)
 	answered(func(line *history.Line) { setOutcome(line, version, err) })
 	if err == nil {
@@ -89,7 +87,7 @@ func (l *Load) downloadAll(ctx context.Context, node Member) error {
 }
 
 func (l *Load) readObject(ctx context.Context, c *client, key string) error {
-	answered := l.cfg.Record.BeginCall(history.Line{Kind: history.Download, Client: c.name, Target: c.target.Name, Key: key})
+	answered := l.cfg.Record.BeginCall(c.line(history.Download, key, ""))
 	content, version, err := l.callS3(ctx, c.target, http.MethodGet, key, nil)
 	answered(func(line *history.Line) {
 		setOutcome(line, version, err)

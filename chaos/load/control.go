@@ -46,6 +46,8 @@ func (l *Load) callAPIGateway(ctx context.Context, node Member, method, path, in
 	req.Header.Set("Authorization",
 		"AWS4-HMAC-SHA256 Credential=chaos/20261122/"+region+"/apigateway/aws4_request, SignedHeaders=host, Signature=0")
 	req.Header.Set("User-Agent", l.userAgent)
+	// The cluster's API address chooses a node for each connection, so every request should meet that choice.
+	req.Close = node.API == l.cfg.API
 	if invocation != "" {
 		req.Header.Set("amz-sdk-invocation-id", invocation)
 	}
@@ -94,8 +96,11 @@ func descriptionPatch(value string) map[string]any {
 }
 
 func (l *Load) writeRandomRegister(ctx context.Context, c *client, n int) {
-	key := l.registers[c.random.IntN(len(l.registers))]
-	line := history.Line{Kind: history.Write, Client: c.name, Target: c.target.Name, Key: key, Value: fmt.Sprintf("%s-%d", c.name, n)}
+	l.writeRegister(ctx, c, l.registers[c.random.IntN(len(l.registers))], n)
+}
+
+func (l *Load) writeRegister(ctx context.Context, c *client, key string, n int) {
+	line := c.line(history.Write, key, fmt.Sprintf("%s-%d", c.name, n))
 	answered := l.cfg.Record.BeginCall(line)
 	version, err := l.callAPIGateway(ctx, c.target, "PATCH", "/restapis/"+key, "", descriptionPatch(line.Value), nil)
 	answered(func(line *history.Line) { setOutcome(line, version, err) })
@@ -107,7 +112,7 @@ func (l *Load) readRandomRegister(ctx context.Context, c *client, _ int) {
 }
 
 func (l *Load) readRegister(ctx context.Context, c *client, key string) error {
-	answered := l.cfg.Record.BeginCall(history.Line{Kind: history.Read, Client: c.name, Target: c.target.Name, Key: key})
+	answered := l.cfg.Record.BeginCall(c.line(history.Read, key, ""))
 	var got struct{ Description string }
 	version, err := l.callAPIGateway(ctx, c.target, "GET", "/restapis/"+key, "", nil, &got)
 	answered(func(line *history.Line) {

@@ -51,13 +51,14 @@ func (l *Load) createResources(ctx context.Context) error {
 		_, err = l.callAPIGateway(ctx, nodes[0], "POST", "/restapis", "", in, &made)
 		return made, err
 	}
-	for i := range l.cfg.Mix.Registers {
+	for i := range serviceRegisterCount + l.cfg.Mix.Registers {
 		made, err := create(fmt.Sprint("register ", i), "REGIONAL")
 		if err != nil {
 			return err
 		}
 		l.registers = append(l.registers, made.ID)
 	}
+	l.serviceRegisters, l.registers = l.registers[:serviceRegisterCount], l.registers[serviceRegisterCount:]
 	for i := range Names - 1 {
 		made, err := create(fmt.Sprint("name ", i), "PRIVATE")
 		if err != nil {
@@ -159,13 +160,7 @@ func (l *Load) redeployShopAPI(ctx context.Context, c *client, _ int) {
 	if err := l.setResponseNumber(ctx, c.target, l.shop.id, l.shop.method, number); err != nil {
 		return
 	}
-	answered := l.cfg.Record.BeginCall(history.Line{
-		Kind:   history.Write,
-		Client: c.name,
-		Target: c.target.Name,
-		Key:    "deployment/" + l.shop.id,
-		Value:  strconv.Itoa(number),
-	})
+	answered := l.cfg.Record.BeginCall(c.line(history.Write, "deployment/"+l.shop.id, strconv.Itoa(number)))
 	version, err := l.createDeployment(ctx, c.target, l.shop.id)
 	answered(func(line *history.Line) { setOutcome(line, version, err) })
 	if err == nil {
@@ -179,8 +174,7 @@ func (l *Load) getFromEdge(ctx context.Context, host string, edge Member, header
 }
 
 func (l *Load) invokeShopAPI(ctx context.Context, c *client, _ int) {
-	answered := l.cfg.Record.BeginCall(history.Line{Kind: history.Invoke, Client: c.name, Target: c.target.Name,
-		Key: "deployment/" + l.shop.id})
+	answered := l.cfg.Record.BeginCall(c.line(history.Invoke, "deployment/"+l.shop.id, ""))
 	resp, body, err := l.getFromEdge(ctx, l.shop.host(), c.target, nil)
 	answered(func(line *history.Line) {
 		if err != nil {
@@ -202,7 +196,7 @@ func (l *Load) invokeShopAPI(ctx context.Context, c *client, _ int) {
 
 // sendForgedRequest calls the private API from outside every VPC, and claims to come from within.
 func (l *Load) sendForgedRequest(ctx context.Context, c *client, _ int) {
-	answered := l.cfg.Record.BeginCall(history.Line{Kind: history.Forge, Client: c.name, Target: c.target.Name, Key: l.private.api})
+	answered := l.cfg.Record.BeginCall(c.line(history.Forge, l.private.api, ""))
 	resp, _, err := l.getFromEdge(ctx, l.private.host(), c.target, http.Header{
 		"X-Forwarded-For": {"10.0.0.5"}, "X-Amzn-Vpce-Id": {l.private.endpoint}, "X-Amzn-Vpc-Id": {l.private.vpc},
 		"X-Apigw-Api-Id": {l.private.api}, "X-Postern-Source-Vpce": {l.private.endpoint},

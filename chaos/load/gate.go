@@ -63,13 +63,7 @@ func (l *Load) deployPolicy(ctx context.Context, c *client, next Policy) bool {
 	}, nil); err != nil {
 		return false
 	}
-	answered := l.cfg.Record.BeginCall(history.Line{
-		Kind:   history.Write,
-		Client: c.name,
-		Target: c.target.Name,
-		Key:    "policy/" + api,
-		Value:  next.Effect,
-	})
+	answered := l.cfg.Record.BeginCall(c.line(history.Write, "policy/"+api, next.Effect))
 	version, err := l.createDeployment(ctx, c.target, api)
 	answered(func(line *history.Line) { setOutcome(line, version, err) })
 	l.deleteOldDeployments(ctx, c.target, api)
@@ -79,7 +73,7 @@ func (l *Load) deployPolicy(ctx context.Context, c *client, next Policy) bool {
 // invokePolicyAPI calls the two gate APIs in turn, and records whether the request was allowed.
 func (l *Load) invokePolicyAPI(ctx context.Context, c *client, n int) {
 	api := l.gate.ids[n%2]
-	answered := l.cfg.Record.BeginCall(history.Line{Kind: history.Enter, Client: c.name, Target: c.target.Name, Key: "policy/" + api})
+	answered := l.cfg.Record.BeginCall(c.line(history.Enter, "policy/"+api, ""))
 	resp, body, err := l.getFromEdge(ctx, apiHost(api), c.target, nil)
 	answered(func(line *history.Line) {
 		if err != nil {

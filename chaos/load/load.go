@@ -5,6 +5,8 @@
 // responses, and each process has its own clients. A hung process therefore hides neither its own latency
 // nor the responses of other processes. Package check evaluates the history.
 //
+// Further clients use the addresses of the services, as a user would. They provide the errors and latencies of a run.
+//
 // The same clients run against real processes and in a simulation, so they follow the rules of package sched.
 package load
 
@@ -45,7 +47,9 @@ type Member struct {
 type Config struct {
 	Record *history.Recorder
 	// Members returns the cluster's current members, which may change during a run.
-	Members   func() []Member
+	Members func() []Member
+	// API is the address at which any node responds.
+	API       string
 	Transport Transport
 	Mix       Mix
 	// Sched runs the clients. If it is nil, they run on goroutines and real time.
@@ -77,10 +81,12 @@ type Load struct {
 	// registers lists the APIs whose description field the clients write and read for the linearizability
 	// check.
 	registers []string
-	shop      shopAPI
-	gate      gateAPIs
-	private   privateAPI
-	dnsLimits DNSLimits
+	// serviceRegisters lists the APIs that the clients of the cluster's API address write and read.
+	serviceRegisters []string
+	shop             shopAPI
+	gate             gateAPIs
+	private          privateAPI
+	dnsLimits        DNSLimits
 	// rechecker is nil if the load does not test the barrier in DNS.
 	rechecker *dnsBarrierChecker
 	// aliasMu allows only one client at a time to change an API's association with the VPC endpoint. It guards
@@ -138,6 +144,7 @@ func (l *Load) Run(ctx context.Context) error {
 	group.Go(func() { l.cfg.Transport.Observe(ctx) })
 	group.Go(func() { l.visitNodes(ctx, l.waitForEdges) })
 	group.Go(func() { l.runDNSBarrierChecker(ctx) })
+	l.startServiceClients(ctx, group)
 	running := map[string]context.CancelFunc{}
 	for ctx.Err() == nil && l.cfg.Record.Err() == nil {
 		// Processes are added and removed while the load runs.

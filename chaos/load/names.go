@@ -124,13 +124,7 @@ func (l *Load) toggleEndpointAssociation(ctx context.Context, c *client, _ int) 
 		// Record the name first, because it may resolve before the response arrives.
 		l.cfg.Record.AddEvent(l.dnsLimits.NameAddedLine(l.aliasHost(*a)))
 	}
-	answered := l.cfg.Record.BeginCall(history.Line{
-		Kind:   history.Write,
-		Client: c.name,
-		Target: c.target.Name,
-		Key:    history.Association + a.api,
-		Value:  said,
-	})
+	answered := l.cfg.Record.BeginCall(c.line(history.Write, history.Association+a.api, said))
 	version, err := l.callAPIGateway(ctx, c.target, "PATCH", "/restapis/"+a.api, "", map[string]any{
 		"patchOperations": []any{
 			map[string]string{"op": operation, "path": "/endpointConfiguration/vpcEndpointIds", "value": l.private.endpoint},
@@ -173,14 +167,21 @@ func (l *Load) resolveChangingName(ctx context.Context, c *client, n int) {
 }
 
 func (l *Load) resolveAndRecord(ctx context.Context, c *client, name string) {
-	answered := l.cfg.Record.BeginCall(history.Line{Kind: history.Resolve, Client: c.name, Target: c.target.Name, Key: name})
-	result := l.cfg.Transport.Resolve(ctx, c.target.DNS, name)
-	answered(func(line *history.Line) {
-		if result.Outcome == history.OK && result.Code != "NOERROR" && result.Code != "NXDOMAIN" {
-			line.Outcome, line.Error = history.Failed, "the answer is "+result.Code
-			return
-		}
-		line.Outcome, line.Error = result.Outcome, result.Error
-		line.Value, line.TTL = result.Value, result.TTL
-	})
+	answered := l.cfg.Record.BeginCall(c.line(history.Resolve, name, ""))
+	result := l.resolve(ctx, c.target.DNS, name)
+	answered(func(line *history.Line) { setAnswer(line, result) })
+}
+
+// resolve looks up a name. An answer that says nothing about the name counts as a failure.
+func (l *Load) resolve(ctx context.Context, address, name string) history.Line {
+	result := l.cfg.Transport.Resolve(ctx, address, name)
+	if result.Outcome == history.OK && result.Code != "NOERROR" && result.Code != "NXDOMAIN" {
+		return history.Line{Outcome: history.Failed, Error: "the answer is " + result.Code}
+	}
+	return result
+}
+
+func setAnswer(line *history.Line, result history.Line) {
+	line.Outcome, line.Error = result.Outcome, result.Error
+	line.Value, line.TTL = result.Value, result.TTL
 }

@@ -3,14 +3,11 @@ package load
 import (
 	"context"
 	"errors"
-	"fmt"
-	"net/http"
 	"net/netip"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/internal/aws/partition"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
@@ -114,30 +111,4 @@ func ensureEndpoint(ctx context.Context, ec2 ec2v1.EC2Client, subnet *ec2v1.Subn
 		ServiceName: &service, PrivateDnsEnabled: proto.Bool(true),
 	})
 	return made.GetVpcEndpoint(), err
-}
-
-// invokePrivateAPI calls the private API from its VPC, over a new connection.
-func (l *Load) invokePrivateAPI(ctx context.Context, c *client, _ int) {
-	if !l.private.eni.IsValid() {
-		return
-	}
-	answered := l.cfg.Record.BeginCall(history.Line{
-		Kind:   history.Invoke,
-		Client: c.name,
-		Target: history.Edges,
-		Key:    "private/" + l.private.api,
-	})
-	resp, body, err := l.cfg.Transport.Get(ctx, EdgeRequest{From: l.private.clientAddr, To: l.private.eni, Host: l.private.host()})
-	answered(func(line *history.Line) {
-		switch {
-		case err != nil:
-			line.Outcome, line.Error = history.Failed, err.Error()
-		case resp.StatusCode == http.StatusOK:
-			line.Outcome = history.OK
-		case resp.StatusCode/100 == 4:
-			line.Outcome, line.Error = history.Refused, string(body)
-		default:
-			line.Outcome, line.Error = history.Failed, fmt.Sprintf("%d %s", resp.StatusCode, body)
-		}
-	})
 }

@@ -127,7 +127,8 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	}
 	rests.hasFaults = func() bool { return len(b.activeFaults) > 0 || len(b.down) > 0 }
 	w.isIdle = rests.isSettled
-	link := &transport{cluster: l, rests: rests, hashers: map[string]*stateHasher{}}
+	front := &balancer{cluster: l, failedChecks: map[string]int{}}
+	link := &transport{cluster: l, rests: rests, balancer: front, hashers: map[string]*stateHasher{}}
 	session := chaos.Session{
 		Observer: observer,
 		Steps: runner.Config{
@@ -140,6 +141,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 		},
 		Load: load.Config{
 			Members:   sync.OnceValue(link.loadMembers),
+			API:       balancerAddress,
 			Transport: link,
 			Mix:       mix,
 			Sched:     l.clients,
@@ -159,6 +161,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 		rests.keepActive(loadActiveTime)
 		failed = l.boot(chaos.LayoutOf(layout).Settings)
 		if failed == nil {
+			l.clients.Go(func() { front.watchHealth(rests) })
 			journal, failed = session.Run(context.Background(), context.Background())
 		}
 		over = true

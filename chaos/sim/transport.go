@@ -43,7 +43,8 @@ var errNoAnswer = errors.New("no answer")
 // a name server or resolver has the form PROCESS/PLACE.
 type transport struct {
 	*cluster
-	rests *restSchedule
+	rests    *restSchedule
+	balancer *balancer
 	// hashers contains the cached state hash of each node.
 	hashers map[string]*stateHasher
 }
@@ -98,15 +99,18 @@ func (contextConn) Invoke(ctx context.Context, method string, in, out any, opts 
 
 // RoundTrip implements load.Transport.
 func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Host == balancerAddress {
+		return t.balancer.forward(r)
+	}
 	return t.callNode(r.Context(), r.URL.Host, r)
 }
 
-func (t *transport) callNode(ctx context.Context, node string, r *http.Request) (*http.Response, error) {
+func (l *cluster) callNode(ctx context.Context, node string, r *http.Request) (*http.Response, error) {
 	g, err := gateway()
 	if err != nil {
 		return nil, err
 	}
-	r = r.WithContext(context.WithValue(ctx, channelKey{}, grpcChannel{t.cluster, t.clients, node}))
+	r = r.WithContext(context.WithValue(ctx, channelKey{}, grpcChannel{l, l.clients, node}))
 	r.Host = "localhost"
 	r.RequestURI = r.URL.RequestURI()
 	if r.Body == nil {
@@ -147,6 +151,12 @@ func (t *transport) Get(ctx context.Context, r load.EdgeRequest) (*http.Response
 	}
 	if m == nil {
 		return nil, nil, errUnreachable
+	}
+	// The TLS handshake costs a round trip, which matters only on a slow link.
+	if t.network.faultsBetween(t.clients.name, m.name).delay+t.network.faultsBetween(m.name, t.clients.name).delay > 0 {
+		if err := t.exchange(ctx, m, func(context.Context) {}); err != nil {
+			return nil, nil, err
+		}
 	}
 	var w *httptest.ResponseRecorder
 	err := t.exchange(ctx, m, func(context.Context) { w = m.edge.serve(cmp.Or(r.From, publicClientAddr), r.To, r.Host, r.Header) })

@@ -59,6 +59,10 @@ func (t *Tracker) Add(l history.Line) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.now = max(t.now, l.Return)
+	if l.ViaService {
+		// The client does not know which process responded.
+		return
+	}
 	seen := observation{sent: l.Call, received: l.Return, answered: l.Version > 0, version: l.Version}
 	switch l.Kind {
 	case history.DNSClock:
@@ -66,10 +70,6 @@ func (t *Tracker) Add(l history.Line) {
 	case history.Write:
 		t.addWrite(l)
 	case history.Invoke, history.Enter:
-		if l.Target == history.Edges {
-			// The client does not know which edge responded.
-			return
-		}
 		appendTo(&t.responses, l.Target, seen)
 		if l.Kind == history.Enter && l.Value == history.Allowed && seen.answered {
 			appendTo(&t.allowedRequests, placeAndAPI{l.Target, l.Key}, seen)

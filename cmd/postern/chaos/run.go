@@ -29,7 +29,7 @@ type onCluster struct {
 	layout
 	Dir string `env:"POSTERN_CLUSTER_DIR" help:"Directory of a running cluster (see postern cluster up). By default the experiment runs on a new, temporary cluster." placeholder:"DIR" type:"path"`
 	resultFiles
-	Rate *float64 `help:"Operations per second that each load client starts. There are about ten clients per process. 0 disables the load and the verdicts. The default is 20, or 2 with --sim." placeholder:"N"`
+	Rate *float64 `help:"Operations per second that a typical load client starts. Each process and each service has its own clients. 0 disables the load and the verdicts. The default is 20, or 2 with --sim." placeholder:"N"`
 	Seed uint64   `default:"1" help:"Seed of all random choices." placeholder:"N"`
 	// again contains the flags that repeat this run, except --seed and --rate.
 	again flags
