@@ -44,7 +44,7 @@ func (s *Stats) merge(other Stats) {
 // cluster answers successfully. It excludes events and, for example, forged requests.
 func IsCountedCall(l history.Line) bool {
 	switch l.Kind {
-	case history.Write, history.Read, history.Once, history.List, history.Invoke, history.Resolve, history.UserRequest:
+	case history.Write, history.Read, history.Once, history.List, history.Invoke, history.Resolve, history.Lookup, history.UserRequest:
 		return l.Target != ""
 	}
 	return false
@@ -155,7 +155,11 @@ func groupsOf(l history.Line) []string {
 	if l.Kind == history.UserRequest {
 		return []string{Own, UserGroupOf(l.Target)}
 	}
-	if !l.ViaService {
+	switch {
+	case l.ViaService:
+	case l.Kind == history.Resolve, l.Kind == history.Lookup:
+		return NamesOfDNSPlace(DNSPlaceOf(l))
+	default:
 		return []string{l.Target}
 	}
 	names := []string{All, l.Target}

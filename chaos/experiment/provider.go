@@ -197,7 +197,7 @@ func (p *parser) parsePosternProvider(v *document.Value, a *Activity) *Postern {
 		"staleness": one("staleness", func(v *document.Value) { out.Staleness = p.parseStalenessProbe(v) }),
 		"errors": one("errors", func(v *document.Value) {
 			if out.Calls = strings.TrimSpace(v.Text); !isRequestGroup(out.Calls) {
-				p.errorf(v, "errors %q: must be whose, such as edges, nodes, writes, reads, dns, own, all or edge1", v.Text)
+				p.errorf(v, "errors %q: must be whose, such as edges, nodes, writes, reads, dns, own, all, edge1 or ns2", v.Text)
 			}
 		}),
 	})
@@ -254,7 +254,7 @@ func selectsOnlyNodes(target string) bool {
 // "reads" select the write requests and the read requests to the nodes, and "own" selects the user's requests.
 func isRequestGroup(whom string) bool {
 	groups := []string{"all", "nodes", "edges", "dns", "writes", "reads", "own"}
-	return slices.Contains(groups, whom) || isValidFaultTarget(whom) && strings.TrimRight(whom, "0123456789") != whom
+	return slices.Contains(groups, whom) || isDNSPlace(whom) || isValidFaultTarget(whom) && strings.TrimRight(whom, "0123456789") != whom
 }
 
 // isValidFaultTarget reports whether a fault's target can refer to processes of a cluster: a role such as leader, or a

@@ -1,6 +1,7 @@
 package experiment
 
 import (
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -9,7 +10,7 @@ import (
 
 // Staleness is a probe that measures how long old answers have outlived the load's writes so far.
 type Staleness struct {
-	// Of selects the places: "all", "edges", "dns" or the name of a process. The probe returns the Quantile
+	// Of selects the places: "all", "edges", "dns", a process, a name server or a resolver. The probe returns the Quantile
 	// of their commit-to-visible times. If Of is Revoked, the probe returns the longest time for which
 	// revoked access kept working.
 	Of       string
@@ -33,11 +34,17 @@ func (p *parser) parseStalenessProbe(v *document.Value) *Staleness {
 	}
 	fraction, ok := parsePercentile(percentile)
 	role := strings.TrimRight(of, "0123456789")
-	if isPlace := of == "all" || of == "edges" || role == "dns" || role == "edge" && of != role; !isPlace || !ok {
-		p.errorf(v, "staleness %q: must be `revoked`, or edges or DNS servers and a percentile, such as `edges p99` or `dns1 max`", v.Text)
+	if isPlace := of == "all" || of == "edges" || role == "dns" || role == "edge" && of != role || isDNSPlace(of); !isPlace || !ok {
+		p.errorf(v, "staleness %q: must be `revoked`, or edges or DNS servers and a percentile, such as `edges p99`, `dns1 max` or `ns2 max`",
+			v.Text)
 	}
 	return &Staleness{Of: of, Quantile: fraction}
 }
+
+var dnsPlacePattern = regexp.MustCompile(`^(dns[0-9]+-)?(ns[1-4]|resolver)$`)
+
+// isDNSPlace reports whether a target names a name server or a public resolver, such as ns2 or dns1-resolver.
+func isDNSPlace(target string) bool { return dnsPlacePattern.MatchString(target) }
 
 // parsePercentile converts a percentile, such as p99 or max, to a fraction.
 func parsePercentile(percentile string) (fraction float64, ok bool) {

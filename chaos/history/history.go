@@ -45,6 +45,8 @@ const (
 	Insist Kind = "insist"
 	// Resolve looks up the name Key. Value is the address, or empty if there is none.
 	Resolve Kind = "resolve"
+	// Lookup is like Resolve, but the load asks the name server Target, such as dns1-ns2, instead of a resolver.
+	Lookup Kind = "lookup"
 	// Wait waits until all edges and DNS servers serve the configuration Version. If Target is Edges or DNS,
 	// it waits only for those places.
 	Wait Kind = "wait"

@@ -170,6 +170,7 @@ func (l *Lab) reloadMembers() error {
 	for _, m := range state.Members {
 		l.members = append(l.members, load.Member{
 			Name: m.Name, API: m.API, Public: m.Public, Admin: m.Admin, DNS: m.DNS, MaxStaleness: m.MaxStaleness, AZs: m.AZs,
+			NameServers: nameServersFrom(m.Authorities),
 		})
 	}
 	return nil

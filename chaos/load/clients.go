@@ -7,6 +7,7 @@ import (
 
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/pace"
+	"github.com/posternhq/postern/dnsprop/propagation"
 	"github.com/posternhq/postern/internal/sched"
 )
 
@@ -92,6 +93,14 @@ func (l *Load) clientsOf(m Member) (all []client) {
 		all = append(all,
 			client{name: "resolver", do: l.resolveSampleName, every: l.ticks(1)},
 			client{name: "follower", do: l.resolveChangingName, every: l.sampleInterval()},
+		)
+	}
+	for i, address := range m.NameServers {
+		name := propagation.AuthorityName(i)
+		follower := &nameServerFollower{load: l, place: m.Name + "-" + name, address: address}
+		all = append(all,
+			client{name: "follower-" + name, do: follower.lookUpOldest, every: lookupInterval},
+			client{name: "scanner-" + name, do: follower.lookUpInTurn, every: lookupInterval, delay: lookupInterval / 2},
 		)
 	}
 	return all

@@ -64,7 +64,7 @@ func (l *Load) createResources(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		l.aliases = append(l.aliases, alias{api: made.ID})
+		l.aliases = append(l.aliases, &alias{api: made.ID})
 	}
 	apis := []struct{ name, kind string }{{"shop", "REGIONAL"}, {"gate", "REGIONAL"}, {"other gate", "REGIONAL"}, {"private", "PRIVATE"}}
 	for _, one := range apis {
@@ -100,7 +100,7 @@ func (l *Load) createResources(ctx context.Context) error {
 			l.deployNextPolicies(ctx, &client{name: "governor", target: nodes[0]}, 0)
 		default:
 			l.private.api = made.ID
-			l.aliases = append(l.aliases, alias{api: made.ID})
+			l.aliases = append(l.aliases, &alias{api: made.ID})
 			if _, err := l.createDeployment(ctx, nodes[0], made.ID); err != nil {
 				return err
 			}

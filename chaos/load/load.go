@@ -34,8 +34,9 @@ type Member struct {
 	Public string
 	// Admin is the address of the admin listener.
 	Admin string
-	// DNS is the address of a DNS server.
-	DNS string
+	// DNS is the address of a DNS server's public resolver, and NameServers contains the addresses of its name servers.
+	DNS         string
+	NameServers []string
 	// MaxStaleness is how long an edge serves requests without contact to the control plane. 0 means no
 	// limit.
 	MaxStaleness time.Duration
@@ -89,10 +90,9 @@ type Load struct {
 	dnsLimits        DNSLimits
 	// rechecker is nil if the load does not test the barrier in DNS.
 	rechecker *dnsBarrierChecker
-	// aliasMu allows only one client at a time to change an API's association with the VPC endpoint. It guards
-	// aliases.
+	// aliasMu allows only one client at a time to change an API's association with the VPC endpoint.
 	aliasMu sync.Mutex
-	aliases []alias
+	aliases []*alias
 	// nextAlias is the index of the next alias to change. It is read without holding aliasMu.
 	nextAlias atomic.Int64
 

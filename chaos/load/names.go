@@ -3,6 +3,7 @@ package load
 import (
 	"context"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/posternhq/postern/chaos/check"
@@ -100,11 +101,15 @@ func (t DNSLimits) NameRemovedLine(name string) history.Line {
 
 // alias is a DNS name that a private API has only while it is associated with the VPC endpoint.
 type alias struct {
-	api        string
-	associated bool
+	api string
+	// changes counts the acknowledged changes of the association.
+	changes atomic.Int64
 }
 
-func (l *Load) aliasHost(a alias) string {
+// existsAfter reports whether an alias exists after a number of changes.
+func existsAfter(changes int64) bool { return changes%2 == 1 }
+
+func (l *Load) aliasHost(a *alias) string {
 	return apiHost(a.api + "-" + l.private.endpoint)
 }
 
@@ -115,14 +120,15 @@ func (l *Load) toggleEndpointAssociation(ctx context.Context, c *client, _ int) 
 		return
 	}
 	defer l.aliasMu.Unlock()
-	a := &l.aliases[l.nextAlias.Load()]
+	a := l.aliases[l.nextAlias.Load()]
 	l.nextAlias.Store((l.nextAlias.Load() + 1) % Names)
+	associated := existsAfter(a.changes.Load())
 	operation, said := "add", "added"
-	if a.associated {
+	if associated {
 		operation, said = "remove", "removed"
 	} else {
 		// Record the name first, because it may resolve before the response arrives.
-		l.cfg.Record.AddEvent(l.dnsLimits.NameAddedLine(l.aliasHost(*a)))
+		l.cfg.Record.AddEvent(l.dnsLimits.NameAddedLine(l.aliasHost(a)))
 	}
 	answered := l.cfg.Record.BeginCall(c.line(history.Write, history.Association+a.api, said))
 	version, err := l.callAPIGateway(ctx, c.target, "PATCH", "/restapis/"+a.api, "", map[string]any{
@@ -132,10 +138,10 @@ func (l *Load) toggleEndpointAssociation(ctx context.Context, c *client, _ int) 
 	}, nil)
 	answered(func(line *history.Line) { setOutcome(line, version, err) })
 	if err == nil {
-		if a.associated {
-			l.cfg.Record.AddEvent(l.dnsLimits.NameRemovedLine(l.aliasHost(*a)))
+		if associated {
+			l.cfg.Record.AddEvent(l.dnsLimits.NameRemovedLine(l.aliasHost(a)))
 		}
-		a.associated = !a.associated
+		a.changes.Add(1)
 	}
 }
 
@@ -147,10 +153,10 @@ func (l *Load) resolveSampleName(ctx context.Context, c *client, n int) {
 	case 1:
 		name = apiHost("nosuchapi0")
 	case 2:
-		name = l.aliasHost(alias{api: l.aliases[c.random.IntN(len(l.aliases))].api})
+		name = l.aliasHost(l.aliases[c.random.IntN(len(l.aliases))])
 	case 3, 4, 5, 6:
 		// Query this name often enough that it stays cached.
-		name = l.aliasHost(alias{api: l.aliases[0].api})
+		name = l.aliasHost(l.aliases[0])
 	}
 	l.resolveAndRecord(ctx, c, name)
 }
@@ -163,7 +169,7 @@ func (l *Load) resolveChangingName(ctx context.Context, c *client, n int) {
 	if n%round == 0 {
 		i = int(l.nextAlias.Load()) + Names - 1
 	}
-	l.resolveAndRecord(ctx, c, l.aliasHost(alias{api: l.aliases[i%Names].api}))
+	l.resolveAndRecord(ctx, c, l.aliasHost(l.aliases[i%Names]))
 }
 
 func (l *Load) resolveAndRecord(ctx context.Context, c *client, name string) {

@@ -1,7 +1,9 @@
 package sim
 
 import (
+	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -76,6 +78,45 @@ method:
 		}
 		if r.Outcome.ExitCode != test.code {
 			t.Errorf("%+v: exit code %d: %s", test, r.Outcome.ExitCode, r.Outcome.Sentence)
+		}
+	}
+}
+
+// Each fault of DNS leaves its own pattern in the figures of the name servers and the resolver.
+func TestFiguresOfDNSPlaces(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it runs many simulations")
+	}
+	type span struct{ least, most float64 }
+	var (
+		prompt = span{100, 250}
+		late   = span{2100, 2250}
+		// Names change every 2.5 seconds, so the first change of the outage waits for 3.5 to 6 seconds.
+		missing = span{3500, 6300}
+		none    = span{0, 0}
+		most    = span{30, 94}
+		all     = span{95, 100}
+	)
+	probes := []string{"staleness: ns1 max", "staleness: dns1-ns2 max", "errors: ns2", "errors: dns1-resolver"}
+	for fault, want := range map[string][]span{
+		"links n1 n2 delay 1ms": {prompt, prompt, none, none},
+		"dns ns1 lag 2s":        {late, prompt, none, none},
+		"dns ns2 down":          {prompt, missing, all, none},
+		// The resolver's cache hides a part of this fault.
+		"dns all servfail":  {missing, missing, all, most},
+		"process dns1 kill": {missing, missing, all, all},
+	} {
+		r, got := probeDuring(t, Config{}, fault, 6, probes...)
+		for i, s := range want {
+			if got[i] < s.least || got[i] > s.most {
+				t.Errorf("%s: %s is %g, want %g to %g", fault, probes[i], got[i], s.least, s.most)
+			}
+		}
+		text, err := json.Marshal(r.Staleness)
+		for _, place := range []string{`"dns1"`, `"dns1-ns4"`, `"dns1-resolver"`} {
+			if !strings.Contains(string(text), place) {
+				t.Errorf("%s: the JSON lacks the place %s (error: %v)", fault, place, err)
+			}
 		}
 	}
 }

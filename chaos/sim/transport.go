@@ -23,6 +23,7 @@ import (
 	"github.com/posternhq/postern/controlplane/api/awshttp"
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/dnsprop/message"
+	"github.com/posternhq/postern/dnsprop/propagation"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/sched"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -59,6 +60,9 @@ func (t *transport) loadMembers() (all []load.Member) {
 			one.Public = m.name
 		default:
 			one.DNS = m.name + "/public"
+			for i := range propagation.Authorities {
+				one.NameServers = append(one.NameServers, m.name+"/"+propagation.AuthorityName(i))
+			}
 		}
 		all = append(all, one)
 	}

@@ -10,15 +10,16 @@ import (
 
 	"github.com/posternhq/postern/chaos/calls"
 	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/history"
 )
 
 // Summary is the staleness that the load observed in one or more runs of an experiment.
 type Summary struct {
-	// Places lists the edges, and then the DNS servers.
+	// Places lists the edges, and then the name servers and resolvers.
 	Places []*Place
 }
 
-// Place is the staleness of one edge or DNS server. The times of a DNS server are on the DNS clock.
+// Place is the staleness of one edge, name server or resolver. The times of the last two are on the DNS clock.
 type Place struct {
 	Name string
 	DNS  bool
@@ -145,12 +146,22 @@ func (s Summary) DescribeRevocationDelay() string {
 	}
 }
 
+// isSelectedBy reports whether a probe's target includes the place. The targets all and dns describe what clients see, so they
+// omit the name servers.
+func (p *Place) isSelectedBy(target string) bool {
+	if !p.DNS {
+		return slices.Contains([]string{p.Name, calls.All, history.Edges, experiment.Revoked}, target)
+	}
+	_, isResolver := calls.ServerOfResolver(p.Name)
+	return slices.Contains(calls.NamesOfDNSPlace(p.Name), target) || isResolver && (target == calls.All || target == history.DNS)
+}
+
 // ProbeValue returns the value of an experiment's staleness probe. If unseen is not 0, the value is only a lower
 // bound, because that many commits have not become visible.
 func (s Summary) ProbeValue(probe experiment.Staleness) (value time.Duration, unseen int, err error) {
 	var all Place
 	for _, p := range s.Places {
-		if probe.Of == calls.All || probe.Of == p.Name || probe.Of == calls.RoleOf(p.Name) || probe.Of == experiment.Revoked && !p.DNS {
+		if p.isSelectedBy(probe.Of) {
 			all.merge(p)
 		}
 	}
@@ -166,7 +177,8 @@ func (s Summary) ProbeValue(probe experiment.Staleness) (value time.Duration, un
 	return all.Visible.Quantile(probe.Quantile), unseen, nil
 }
 
-// MarshalJSON implements json.Marshaler.
+// MarshalJSON implements json.Marshaler. It lists the edges, then each DNS server with the figures of its resolver, and
+// then the name servers and resolvers.
 func (s Summary) MarshalJSON() ([]byte, error) {
 	type place struct {
 		Name        string    `json:"place"`
@@ -189,6 +201,7 @@ func (s Summary) MarshalJSON() ([]byte, error) {
 	if p := s.SlowestToRevoke(); p != nil {
 		out.Revoked = &p.Revoked
 	}
+	var dnsPlaces []place
 	for _, p := range s.Places {
 		one := place{
 			Name:        p.Name,
@@ -206,7 +219,16 @@ func (s Summary) MarshalJSON() ([]byte, error) {
 		if p.Revocations > 0 {
 			one.Revoked = &p.Revoked
 		}
-		out.Places = append(out.Places, one)
+		if !p.DNS {
+			out.Places = append(out.Places, one)
+			continue
+		}
+		dnsPlaces = append(dnsPlaces, one)
+		if server, isResolver := calls.ServerOfResolver(p.Name); isResolver {
+			one.Name = server
+			out.Places = append(out.Places, one)
+		}
 	}
+	out.Places = append(out.Places, dnsPlaces...)
 	return json.Marshal(out)
 }

@@ -30,7 +30,7 @@ type Tracker struct {
 	responses map[string][]observation
 	// allowedRequests contains the requests that a policy allowed, by edge and by the Key of their API.
 	allowedRequests map[placeAndAPI][]observation
-	// dnsAnswers contains the queries for the names of associations, by DNS server and by the id of the API.
+	// dnsAnswers contains the queries for the names of associations, by place and by the id of the API.
 	// Their version is 1 if the name resolved.
 	dnsAnswers map[placeAndAPI][]observation
 	clock      dnsClock
@@ -38,7 +38,7 @@ type Tracker struct {
 	now int64
 }
 
-// placeAndAPI is one API at one edge or DNS server.
+// placeAndAPI is one API at one edge, name server or resolver.
 type placeAndAPI struct{ place, api string }
 
 type commit struct {
@@ -74,14 +74,14 @@ func (t *Tracker) Add(l history.Line) {
 		if l.Kind == history.Enter && l.Value == history.Allowed && seen.answered {
 			appendTo(&t.allowedRequests, placeAndAPI{l.Target, l.Key}, seen)
 		}
-	case history.Resolve:
+	case history.Resolve, history.Lookup:
 		// The name of an association begins with API-vpce-.
 		if api, _, found := strings.Cut(l.Key, "-vpce-"); found {
 			seen.answered = l.Outcome == history.OK
 			if l.Value != "" {
 				seen.version = 1
 			}
-			appendTo(&t.dnsAnswers, placeAndAPI{l.Target, api}, seen)
+			appendTo(&t.dnsAnswers, placeAndAPI{calls.DNSPlaceOf(l), api}, seen)
 		}
 	}
 }
@@ -113,7 +113,7 @@ func (t *Tracker) LatestLineTime() int64 {
 	return t.now
 }
 
-// Summary returns the staleness of each edge and DNS server so far.
+// Summary returns the staleness of each place so far.
 func (t *Tracker) Summary() Summary { return t.SummaryBetween(0, never) }
 
 // SummaryBetween is like Summary, but measures only the writes that were acknowledged from first until last.
@@ -141,13 +141,34 @@ func (t *Tracker) SummaryBetween(first, last int64) Summary {
 		}
 	}
 	speed := cmp.Or(t.clock.speed(), 1)
+	intervals := t.dnsIntervals()
 	for key, answers := range t.dnsAnswers {
-		seen := sortBySent(answers)
 		p := s.ensurePlace(key.place, true)
-		p.Interval = max(p.Interval, Duration(float64(p90Interval(seen))*speed))
-		p.recordNameVisibility(t.associations[key.api], seen, speed, first, last)
+		p.Interval = Duration(float64(intervals[key.place]) * speed)
+		p.recordNameVisibility(t.associations[key.api], sortBySent(answers), speed, first, last)
 	}
 	return s
+}
+
+// dnsIntervals returns the time between two queries for the same name, by place. A resolver is asked for all names in turn.
+// A name server is asked for a name only until it shows the name's change, so a single name has too few queries.
+func (t *Tracker) dnsIntervals() map[string]Duration {
+	intervals := map[string]Duration{}
+	nameServers := map[string]calls.Durations{}
+	for key, answers := range t.dnsAnswers {
+		seen := sortBySent(answers)
+		if _, isResolver := calls.ServerOfResolver(key.place); isResolver {
+			intervals[key.place] = max(intervals[key.place], p90Interval(seen))
+			continue
+		}
+		gaps := nameServers[key.place]
+		gaps.Merge(gapsOf(seen))
+		nameServers[key.place] = gaps
+	}
+	for place, gaps := range nameServers {
+		intervals[place] = Duration(gaps.Quantile(0.9))
+	}
+	return intervals
 }
 
 // sortAndClampTimes returns commits sorted by version. It moves each commit's time back to that of any later version
@@ -168,11 +189,15 @@ func sortBySent(seen []observation) []observation {
 
 // p90Interval returns the 90th percentile of the time between consecutive requests.
 func p90Interval(seen []observation) Duration {
-	var gaps calls.Durations
+	gaps := gapsOf(seen)
+	return Duration(gaps.Quantile(0.9))
+}
+
+func gapsOf(seen []observation) (gaps calls.Durations) {
 	for i := 1; i < len(seen); i++ {
 		gaps.Add(fromMicroseconds(seen[i].sent - seen[i-1].sent))
 	}
-	return Duration(gaps.Quantile(0.9))
+	return gaps
 }
 
 // longestRevokedAccess returns the longest time from a revocation to a request that an older version still allowed.
