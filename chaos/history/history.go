@@ -305,6 +305,8 @@ type Recorder struct {
 	err           error
 	onLine        func(Line)
 
+	// callsMu guards the operations in flight. It is apart from mu, so that writing the file adds nothing to a latency.
+	callsMu    sync.Mutex
 	lastCallID int
 	// inFlight contains the operations in flight, by number.
 	inFlight map[int]Line
@@ -341,29 +343,30 @@ func (r *Recorder) Now() int64 { return r.now().Sub(r.epoch).Microseconds() }
 // which adds the line with its result to the history.
 func (r *Recorder) BeginCall(l Line) (answered func(edit func(l *Line))) {
 	l.Call = r.Now()
-	r.mu.Lock()
+	r.callsMu.Lock()
 	r.lastCallID++
 	number := r.lastCallID
 	if r.inFlight == nil {
 		r.inFlight = map[int]Line{}
 	}
 	r.inFlight[number] = l
-	r.mu.Unlock()
+	r.callsMu.Unlock()
 	return func(edit func(l *Line)) {
 		l.Return = r.Now()
 		edit(&l)
-		r.mu.Lock()
-		delete(r.inFlight, number)
-		r.mu.Unlock()
+		// Add the line first, so that a probe always finds the operation, either finished or in flight.
 		r.Add(l)
+		r.callsMu.Lock()
+		delete(r.inFlight, number)
+		r.callsMu.Unlock()
 	}
 }
 
 // InFlight returns the operations in flight, as if they ended now.
 func (r *Recorder) InFlight() (all []Line) {
 	now := r.Now()
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	r.callsMu.Lock()
+	defer r.callsMu.Unlock()
 	for _, l := range r.inFlight {
 		l.Return = now
 		all = append(all, l)

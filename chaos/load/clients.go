@@ -99,7 +99,7 @@ func (l *Load) clientsOf(m Member) (all []client) {
 		name := propagation.AuthorityName(i)
 		follower := &nameServerFollower{load: l, place: m.Name + "-" + name, address: address}
 		all = append(all,
-			client{name: "follower-" + name, do: follower.lookUpOldest, every: lookupInterval},
+			client{name: "follower-" + name, do: follower.lookUpOldest, every: max(lookupInterval, l.sampleInterval())},
 			client{name: "scanner-" + name, do: follower.lookUpInTurn, every: lookupInterval, delay: lookupInterval / 2},
 		)
 	}

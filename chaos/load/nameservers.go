@@ -9,7 +9,7 @@ import (
 	"github.com/posternhq/postern/chaos/history"
 )
 
-// lookupInterval is the pace of a follower's two clients. It does not depend on the rate, because a round through all names must
+// lookupInterval is the pace of lookUpInTurn. It does not depend on the rate, because a round through all names must
 // not take so long that it looks like a rest of the load.
 const lookupInterval = 100 * time.Millisecond
 
