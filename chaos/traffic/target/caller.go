@@ -18,7 +18,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/chaos/traffic"
-	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/vpc/vpcclient"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -58,7 +57,7 @@ func (c *Caller) placeClient(ctx context.Context, from string) (vpcclient.Placem
 	}
 	// The placer falls back to a stale read by itself, and only then knows that it cannot wait for the edges.
 	md, _ := metadata.FromOutgoingContext(ctx)
-	md.Delete(envelope.Consistency)
+	md.Delete("x-postern-consistency")
 	return placer.Place(metadata.NewOutgoingContext(ctx, md), vpcclient.Where{VPC: from})
 }
 
