@@ -94,8 +94,9 @@ func TestFiguresOfDNSPlaces(t *testing.T) {
 		// Names change every 2.5 seconds, so the first change of the outage waits for 3.5 to 6 seconds.
 		missing = span{3500, 6300}
 		none    = span{0, 0}
-		most    = span{30, 94}
-		all     = span{95, 100}
+		most    = span{30, 98}
+		// One query may succeed at the very end of a fault.
+		all = span{98.1, 100}
 	)
 	probes := []string{"staleness: ns1 max", "staleness: dns1-ns2 max", "errors: ns2", "errors: dns1-resolver"}
 	for fault, want := range map[string][]span{
