@@ -19,14 +19,14 @@ method:
   name: make n1 the leader
   provider: {type: postern, cluster: transfer n1}
 - type: action
-  name: cut the leader and one follower apart
+  name: cut n1 and n3 apart
   pauses: {before: 1, after: 15}
   provider: {type: postern, fault: links n1 n3 cut, for: 15s}
 - type: probe
   name: the clients of that follower get errors
   tolerance: [30, 100]
-  provider: {type: postern, errors: n3}
+  provider: {type: postern, errors: n3, period: during cut n1 and n3 apart}
 - type: probe
   name: writes at the cluster's address succeed
   tolerance: [0, 10]
-  provider: {type: postern, errors: writes}
+  provider: {type: postern, errors: writes, period: during cut n1 and n3 apart}
