@@ -20,6 +20,8 @@ BENCHCLUSTER ?=
 MUTANTS ?=
 # Flags for make chaos.
 CHAOS ?=
+# Flags for make calibrate.
+CALIBRATE ?=
 # Flags for make search.
 SEARCH ?=
 # Flags for make agreement.
@@ -162,6 +164,10 @@ sweeps: ## sweep 100 generated applications, half of them with one planted weakn
 .PHONY: chaos
 chaos: build ## all experiments on real processes, some minutes; CHAOS="-sim 1" simulates them, CHAOS="-only disk" runs some of them
 	$(GO) test -count=1 -v -timeout 60m -run TestLibrary ./chaos -library $(CURDIR)/bin/postern $(CHAOS)
+
+.PHONY: calibrate
+calibrate: ## the lab's figures, real and simulated, beside an independent client's; CALIBRATE="-only disk" runs some cases
+	$(GO) test -count=1 -v -timeout 20m -run TestCalibrate ./test/calibrate -real $(CALIBRATE)
 
 .PHONY: kubernetes
 kubernetes: ## the Helm chart under load, on a real Kubernetes in its own namespaces; needs root and .ci/install-kubernetes

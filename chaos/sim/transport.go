@@ -156,10 +156,16 @@ func (t *transport) Get(ctx context.Context, r load.EdgeRequest) (*http.Response
 	if m == nil {
 		return nil, nil, errUnreachable
 	}
-	// The TLS handshake costs a round trip, which matters only on a slow link.
+	// The TLS handshake matters only on a slow link. Endpoints use TLS 1.2, which needs a second round trip.
+	roundTrips := 1
+	if r.To.IsValid() && r.To != publicClientAddr {
+		roundTrips = 2
+	}
 	if t.network.faultsBetween(t.clients.name, m.name).delay+t.network.faultsBetween(m.name, t.clients.name).delay > 0 {
-		if err := t.exchange(ctx, m, func(context.Context) {}); err != nil {
-			return nil, nil, err
+		for range roundTrips {
+			if err := t.exchange(ctx, m, func(context.Context) {}); err != nil {
+				return nil, nil, err
+			}
 		}
 	}
 	var w *httptest.ResponseRecorder

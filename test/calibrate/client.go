@@ -1,0 +1,189 @@
+// Package calibrate compares the figures of `postern chaos run`, real and simulated, with those of an independent client.
+// `make calibrate` runs the comparison.
+//
+// The client and its statistics use only the standard library, so that they cannot share a bug with the lab.
+package calibrate
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+	"sync"
+	"time"
+)
+
+const requestTimeout = 5 * time.Second
+
+// Addresses are the addresses at which users reach a cluster. CA is the path of its root certificate.
+type Addresses struct {
+	API, Public, DNS, CA string
+	NameServer           string
+}
+
+// Client uses a cluster like a loop of curl commands: each request opens a connection, and is not repeated.
+type Client struct {
+	addresses    Addresses
+	nodes, edges *http.Client
+	host         string
+	zonePath     string
+
+	mu sync.Mutex
+	// publications holds the time from the acknowledgment of each new record until the name server returned it.
+	publications Samples
+}
+
+const apiDocument = `{"openapi": "3.0.1", "info": {"title": "calibration", "version": "1"}, "paths": {"/": {"get": {
+	"x-amazon-apigateway-integration": {"type": "http_proxy", "httpMethod": "GET", "uri": %q}}}}}`
+
+// NewClient deploys an API in front of a backend, and creates a hosted zone.
+func NewClient(addresses Addresses, backendURL string) (*Client, error) {
+	certificate, err := os.ReadFile(addresses.CA)
+	if err != nil {
+		return nil, err
+	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(certificate)
+	toEdges := &http.Transport{
+		// The lab calls a private API, whose endpoint offers only TLS 1.2.
+		TLSClientConfig:   &tls.Config{RootCAs: roots, MaxVersion: tls.VersionTLS12},
+		DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, network, addresses.Public)
+		},
+	}
+	c := &Client{
+		addresses: addresses,
+		nodes:     &http.Client{Timeout: requestTimeout, Transport: &http.Transport{DisableKeepAlives: true}},
+		edges:     &http.Client{Timeout: requestTimeout, Transport: toEdges},
+	}
+	return c, errors.Join(c.deployAPI(backendURL), c.createZone())
+}
+
+func (c *Client) deployAPI(backendURL string) error {
+	body, err := c.post("apigateway", "/restapis?mode=import&endpointConfigurationTypes=REGIONAL", fmt.Sprintf(apiDocument, backendURL))
+	if err != nil {
+		return err
+	}
+	var api struct{ ID string }
+	if err := json.Unmarshal(body, &api); err != nil {
+		return err
+	}
+	c.host = api.ID + ".execute-api.us-west-2.amazonaws.com"
+	_, err = c.post("apigateway", "/restapis/"+api.ID+"/deployments", `{"stageName": "live"}`)
+	return err
+}
+
+func (c *Client) createZone() error {
+	body, err := c.post("route53", "/2013-04-01/hostedzone",
+		`<CreateHostedZoneRequest><Name>calibration.example</Name><CallerReference>1</CallerReference></CreateHostedZoneRequest>`)
+	if err != nil {
+		return err
+	}
+	var zone struct {
+		ID string `xml:"HostedZone>Id"`
+	}
+	err = xml.Unmarshal(body, &zone)
+	c.zonePath = "/2013-04-01" + zone.ID
+	return err
+}
+
+func (c *Client) post(service, path, body string) ([]byte, error) {
+	request, err := http.NewRequest(http.MethodPost, "http://"+c.addresses.API+path, strings.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	request.Header.Set("Authorization",
+		"AWS4-HMAC-SHA256 Credential=test/20260101/us-west-2/"+service+"/aws4_request, SignedHeaders=host, Signature=0")
+	return readResponse(c.nodes.Do(request))
+}
+
+func readResponse(response *http.Response, err error) ([]byte, error) {
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if response.StatusCode >= http.StatusMultipleChoices {
+		return nil, fmt.Errorf("%s: %s", response.Status, body)
+	}
+	return body, err
+}
+
+// Write commits a change that conflicts with no other write.
+func (c *Client) Write() error {
+	_, err := c.post("apigateway", "/apikeys", `{"name": "calibration"}`)
+	return err
+}
+
+// Call calls the API.
+func (c *Client) Call() error {
+	_, err := readResponse(c.edges.Get("https://" + c.host + "/live"))
+	return err
+}
+
+// Resolve asks the public resolver for the API's address.
+func (c *Client) Resolve() error { return query(c.addresses.DNS, c.host) }
+
+// AskNameServer asks the name server for the API's address.
+func (c *Client) AskNameServer() error { return query(c.addresses.NameServer, c.host) }
+
+const newRecord = `<ChangeResourceRecordSetsRequest><ChangeBatch><Changes><Change><Action>CREATE</Action><ResourceRecordSet>
+	<Name>%s</Name><Type>A</Type><TTL>1</TTL><ResourceRecords><ResourceRecord><Value>192.0.2.1</Value></ResourceRecord></ResourceRecords>
+	</ResourceRecordSet></Change></Changes></ChangeBatch></ChangeResourceRecordSetsRequest>`
+
+// PublishName creates a record, and waits until the name server returns it.
+func (c *Client) PublishName() error {
+	name := strings.ToLower(rand.Text()) + ".calibration.example"
+	if _, err := c.post("route53", c.zonePath+"/rrset", fmt.Sprintf(newRecord, name)); err != nil {
+		return err
+	}
+	acknowledged := time.Now()
+	err := query(c.addresses.NameServer, name)
+	for err != nil && time.Since(acknowledged) < requestTimeout {
+		time.Sleep(Interval / 2)
+		err = query(c.addresses.NameServer, name)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.publications = append(c.publications, &sample{sent: acknowledged, ended: time.Now()})
+	return err
+}
+
+// query sends one query for an A record, because net.Resolver would repeat a failed query.
+func query(server, name string) error {
+	// The header asks for recursion, and announces one question.
+	message := []byte{0, 1, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0}
+	for label := range strings.SplitSeq(name+".", ".") {
+		message = append(message, byte(len(label)))
+		message = append(message, label...)
+	}
+	// The type is A, and the class is IN.
+	message = append(message, 0, 1, 0, 1)
+	conn, err := net.Dial("udp", server)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	conn.SetDeadline(time.Now().Add(requestTimeout))
+	if _, err := conn.Write(message); err != nil {
+		return err
+	}
+	response := make([]byte, 512)
+	if _, err := conn.Read(response); err != nil {
+		return err
+	}
+	if code, answers := response[3]&0xf, response[7]; code != 0 || answers == 0 {
+		return fmt.Errorf("%s: response code %d with %d answers", name, code, answers)
+	}
+	return nil
+}

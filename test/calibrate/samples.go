@@ -1,0 +1,94 @@
+package calibrate
+
+import (
+	"math"
+	"slices"
+	"sync"
+	"time"
+)
+
+// Interval is the time between two requests, of the client and of the lab's load.
+const Interval = 100 * time.Millisecond
+
+type sample struct {
+	sent, ended time.Time
+	failed      bool
+}
+
+// Samples holds requests in the order in which they were sent. Its figures are milliseconds or percentages, and NaN if
+// they are unknown.
+type Samples []*sample
+
+// Repeat starts a request at every Interval, without waiting for earlier requests, until stop is called.
+func Repeat(request func() error) (stop func() Samples) {
+	var samples Samples
+	var group sync.WaitGroup
+	stopped := make(chan struct{})
+	group.Go(func() {
+		for ticks := time.Tick(Interval); ; {
+			select {
+			case <-stopped:
+				return
+			case <-ticks:
+			}
+			s := &sample{sent: time.Now()}
+			samples = append(samples, s)
+			group.Go(func() {
+				s.failed = request() != nil
+				s.ended = time.Now()
+			})
+		}
+	})
+	return sync.OnceValue(func() Samples {
+		close(stopped)
+		group.Wait()
+		return samples
+	})
+}
+
+// SentBetween returns the requests of a period.
+func (all Samples) SentBetween(from, to time.Time) Samples {
+	return slices.DeleteFunc(slices.Clone(all), func(s *sample) bool { return s.sent.Before(from) || s.sent.After(to) })
+}
+
+// Latency returns a quantile of the latencies of the successful requests.
+func (all Samples) Latency(quantile float64) float64 {
+	var latencies []time.Duration
+	for _, s := range all {
+		if !s.failed {
+			latencies = append(latencies, s.ended.Sub(s.sent))
+		}
+	}
+	if len(latencies) == 0 {
+		return math.NaN()
+	}
+	slices.Sort(latencies)
+	return 1000 * latencies[int(quantile*float64(len(latencies)-1))].Seconds()
+}
+
+// ErrorPercent returns the share of the requests that failed.
+func (all Samples) ErrorPercent() float64 {
+	failed := 0.0
+	for _, s := range all {
+		if s.failed {
+			failed++
+		}
+	}
+	return 100 * failed / float64(len(all))
+}
+
+// RecoverySince returns the time until the first response to any request that was sent after the last failed request.
+func (all Samples) RecoverySince(began time.Time) float64 {
+	var responses []time.Duration
+	for _, s := range all {
+		if s.failed {
+			responses = nil
+		} else {
+			responses = append(responses, s.ended.Sub(began))
+		}
+	}
+	if len(responses) == 0 {
+		return math.NaN()
+	}
+	return 1000 * slices.Min(responses).Seconds()
+}
