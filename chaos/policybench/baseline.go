@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/posternhq/postern/chaos/estimate"
 	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/usageerr"
 )
@@ -218,9 +219,9 @@ func (s *savedRuns) match(setup map[string]string, subjects []*subject) error {
 			if saved == nil {
 				return fmt.Errorf("has no runs of %s; save the baseline with the same policy flags and --processors", name)
 			}
-			if len(saved.runs) < MinRuns {
+			if len(saved.runs) < estimate.MinRuns {
 				return fmt.Errorf("has %s of %s, but a comparison needs at least %d; save the baseline with a higher --count",
-					wording.Counted(len(saved.runs), "run"), name, MinRuns)
+					wording.Counted(len(saved.runs), "run"), name, estimate.MinRuns)
 			}
 			delete(unused, name)
 		}

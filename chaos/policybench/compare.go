@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/posternhq/postern/chaos/estimate"
 	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/evidence"
 )
@@ -24,9 +25,9 @@ type Comparison struct {
 	Policy     string `json:"policy,omitempty"`
 	Processors int    `json:"processors"`
 	// Old and Change are nil if there are no older runs.
-	Old    *Interval `json:"old_cpu_ns,omitempty"`
-	New    Interval  `json:"cpu_ns"`
-	Change *Interval `json:"change_percent,omitempty"`
+	Old    *estimate.Interval `json:"old_cpu_ns,omitempty"`
+	New    estimate.Interval  `json:"cpu_ns"`
+	Change *estimate.Interval `json:"change_percent,omitempty"`
 	// Verdict is empty if no limit was given.
 	Verdict string `json:"verdict,omitempty"`
 	// Reason explains a verdict other than within.
@@ -74,13 +75,13 @@ func (c *Config) compare(subjects []*subject, baseline *savedRuns, result eviden
 			case c.MaxTime == nil:
 				continue
 			}
-			one := Comparison{Workload: s.facts.Workload, Processors: now.processors, New: medianOf(now.each(cpuOf))}
+			one := Comparison{Workload: s.facts.Workload, Processors: now.processors, New: estimate.Median(now.each(cpuOf))}
 			if len(subjects) > 1 {
 				one.Policy = s.facts.Policy
 			}
 			if old != nil && !old.unmeasured() && (baseline == nil || baseline.setup[methodKey] == currentMethod) {
-				one.Old = new(medianOf(old.each(cpuOf)))
-				one.Change = new(changeOf(old.each(cpuOf), now.each(cpuOf)))
+				one.Old = new(estimate.Median(old.each(cpuOf)))
+				one.Change = new(estimate.Change(old.each(cpuOf), now.each(cpuOf)))
 			}
 			all.Evidence.Requirements = append(all.Evidence.Requirements, c.checkLimits(&one, old, now)...)
 			all.Comparisons = append(all.Comparisons, one)
@@ -131,13 +132,12 @@ func (c *Config) checkLimits(one *Comparison, old, now *series) []*evidence.Requ
 	return limits.Requirements
 }
 
-// checkInterval checks a whole interval against a limit. Noise widens the interval, so it cannot cause a pass. found
-// describes the measurement, and flag describes the limit.
-func checkInterval(r *evidence.Requirement, i Interval, limit float64, found, flag string) {
-	switch {
-	case i.High <= limit:
+// checkInterval checks an interval against a limit. found describes the measurement, and flag describes the limit.
+func checkInterval(r *evidence.Requirement, i estimate.Interval, limit float64, found, flag string) {
+	switch i.AtMost(limit) {
+	case evidence.Observed:
 		r.Observe("%s.", found)
-	case i.Low > limit:
+	case evidence.Failed:
 		r.Fail("%s, which is above %s.", found, flag)
 	default:
 		r.Miss("%s, which may or may not be above %s; raise --count and --for, or use an idle machine.", found, flag)

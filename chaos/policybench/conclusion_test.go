@@ -1,6 +1,10 @@
 package policybench
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/posternhq/postern/chaos/estimate"
+)
 
 func TestConclusion(t *testing.T) {
 	scaling := []Run{{Processors: 1, CPU: 100, PerSecond: 8e6}, {Processors: 4, CPU: 110, PerSecond: 30e6}}
@@ -12,9 +16,9 @@ func TestConclusion(t *testing.T) {
 	changed := func(workload string, percent float64) Comparison {
 		return Comparison{
 			Workload: workload,
-			Old:      &Interval{Center: 100},
-			New:      Interval{Center: 100 + percent},
-			Change:   &Interval{Low: percent - 5, Center: percent, High: percent + 5},
+			Old:      &estimate.Interval{Center: 100},
+			New:      estimate.Interval{Center: 100 + percent},
+			Change:   &estimate.Interval{Low: percent - 5, Center: percent, High: percent + 5},
 		}
 	}
 	for _, test := range []struct {

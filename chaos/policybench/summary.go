@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/posternhq/postern/chaos/estimate"
 	"github.com/posternhq/postern/internal/evidence"
 )
 
@@ -85,7 +86,7 @@ func (s *series) summary() Run {
 	}
 	if len(s.runs) > 1 {
 		sum.CPURuns = s.each(cpuOf)
-		sum.Spread = new(medianOf(sum.CPURuns).Spread())
+		sum.Spread = new(estimate.Median(sum.CPURuns).Spread())
 	}
 	return sum
 }
@@ -102,3 +103,5 @@ func FormatNumber(v float64) string {
 	}
 	return strconv.FormatFloat(v, 'f', 0, 64)
 }
+
+func median(values []float64) float64 { return estimate.Median(values).Center }

@@ -3,14 +3,12 @@ package policy
 import (
 	"context"
 	"errors"
-	"math"
 	"os"
 	"runtime"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
+	"github.com/posternhq/postern/chaos/estimate"
 	"github.com/posternhq/postern/chaos/policybench"
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/internal/evidence"
@@ -31,7 +29,7 @@ type benchCmd struct {
 	Processors     []int          `aliases:"cores" help:"Numbers of CPU cores to measure with, such as 1,2,4. The default is every number from 1 to all cores for one policy or workload, and 1 when the command compares, saves or checks a limit. Also spelled --cores." placeholder:"N"`
 	Save           string         `once:"" help:"Write all runs to this file in Go's benchmark format, for --baseline and for benchstat; - is standard output." placeholder:"FILE"`
 	Baseline       string         `once:"" help:"Compare with the runs that --save wrote to this file." placeholder:"FILE"`
-	MaxSlowdown    *percent       `help:"Exit with 1 if a decision takes on average this many percent more CPU time than with the old policy or in the baseline." placeholder:"PERCENT"`
+	MaxSlowdown    *cli.Percent   `help:"Exit with 1 if a decision takes on average this many percent more CPU time than with the old policy or in the baseline." placeholder:"PERCENT"`
 	MaxTime        *time.Duration `tiny:"" help:"Exit with 1 if a decision takes on average more CPU time than this, such as 500ns." placeholder:"DURATION"`
 	SVG            string         `once:"" name:"svg" help:"Also write a chart to this file." placeholder:"FILE"`
 	kindFlag
@@ -63,19 +61,6 @@ Exit codes with --max-slowdown or --max-time:
 Without --requests, the command generates requests that reach each statement.
 CPU ns is the CPU time of one decision, and is the figure to compare. docs/reference/policy.md describes the method and
 the other columns.`
-}
-
-// percent is the value of a flag, written as 20 or 20%.
-type percent float64
-
-// UnmarshalText implements encoding.TextUnmarshaler.
-func (p *percent) UnmarshalText(text []byte) error {
-	v, err := strconv.ParseFloat(strings.TrimSuffix(string(text), "%"), 64)
-	if err != nil || v < 0 || math.IsNaN(v) || math.IsInf(v, 0) {
-		return errors.New("must be a percentage of 0 or more, such as 20")
-	}
-	*p = percent(v)
-	return nil
 }
 
 func (c *benchCmd) Run(ctx context.Context, g *cli.Globals) error {
@@ -137,8 +122,8 @@ func (c *benchCmd) check() error {
 		return cli.Usagef("--for %v: must be more than 0", c.Duration)
 	case *c.Count < 1 || *c.Count > policybench.MaxRuns:
 		return cli.Usagef("--count %d: must be 1 to %d", *c.Count, policybench.MaxRuns)
-	case *c.Count < policybench.MinRuns && (several || limited || c.Baseline != ""):
-		return cli.Usagef("--count %d: a comparison or a limit needs at least %d runs", *c.Count, policybench.MinRuns)
+	case *c.Count < estimate.MinRuns && (several || limited || c.Baseline != ""):
+		return cli.Usagef("--count %d: a comparison or a limit needs at least %d runs", *c.Count, estimate.MinRuns)
 	case several && c.Baseline != "":
 		return cli.Usagef("--baseline can't be used together with several policies")
 	case c.MaxSlowdown != nil && !several && c.Baseline == "":

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/posternhq/postern/chaos/estimate"
 	"github.com/posternhq/postern/chaos/policybench"
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/internal/evidence"
@@ -175,7 +176,7 @@ func printReport(g *cli.Globals, all policybench.Report, summaries []*policybenc
 
 func printComparisons(g *cli.Globals, all policybench.Report) {
 	rows := [][]string{{"benchmark", "old CPU ns", "CPU ns", "change", "95% interval", "limit"}}
-	withSpread := func(i policybench.Interval) string {
+	withSpread := func(i estimate.Interval) string {
 		return fmt.Sprintf("%s ±%.1f%%", policybench.FormatNumber(i.Center), i.Spread())
 	}
 	for _, c := range all.Comparisons {

@@ -1,4 +1,4 @@
-package policybench
+package estimate
 
 import (
 	"math"
@@ -14,12 +14,12 @@ func TestIntervalRanks(t *testing.T) {
 			values = append(values, float64(n-i))
 		}
 		want := Interval{Center: float64(n+1) / 2, Low: rank, High: float64(n+1) - rank}
-		if got := medianOf(values); got != want {
+		if got := Median(values); got != want {
 			t.Errorf("median of 1 to %d: %+v, want %+v", n, got, want)
 		}
 	}
 	// With six runs on each side, the critical value of U is 5, so the interval omits five ratios at each end.
-	got := changeOf([]float64{1, 1, 1, 1, 1, 2}, []float64{2, 4, 6, 8, 10, 12})
+	got := Change([]float64{1, 1, 1, 1, 1, 2}, []float64{2, 4, 6, 8, 10, 12})
 	if got.Low != 100 || got.High != 900 {
 		t.Errorf("change: %+v, want 100 to 900", got)
 	}
@@ -30,7 +30,7 @@ func TestNoiseDoesNotPass(t *testing.T) {
 	const trials, limit = 4000, 20
 	random := rand.New(rand.NewPCG(1, 2))
 	for _, noise := range []float64{0.01, 0.2, 1} {
-		for _, count := range []int{MinRuns, DefaultRuns} {
+		for _, count := range []int{MinRuns, 10} {
 			runs := func(ns float64) (values []float64) {
 				for range count {
 					values = append(values, ns*math.Exp(noise*random.ExpFloat64()))
@@ -39,7 +39,7 @@ func TestNoiseDoesNotPass(t *testing.T) {
 			}
 			passed := 0
 			for range trials {
-				if changeOf(runs(100), runs(120.01)).High <= limit {
+				if Change(runs(100), runs(120.01)).High <= limit {
 					passed++
 				}
 			}

@@ -1,16 +1,21 @@
-package policybench
+// Package estimate computes medians and differences of repeated measurements, with their confidence intervals.
+//
+// The intervals come from ranks, because the times of runs are not normally distributed: a few runs are much slower than the
+// rest. Benchstat uses the same two rank statistics.
+package estimate
 
 import (
 	"math"
 	"slices"
-)
 
-// The intervals in this file are computed from ranks, because the times of benchmark runs are not normally
-// distributed: a few runs are much slower than the rest. Benchstat uses the same two rank statistics.
+	"github.com/posternhq/postern/internal/evidence"
+)
 
 const (
 	// MinRuns is the smallest number of runs whose median has a 95% confidence interval.
 	MinRuns = 6
+	// MinRunsToCompare is the smallest number of runs on each side whose difference has such an interval.
+	MinRunsToCompare = 4
 	// z95 is the number of standard deviations around the mean that contain 95% of a normal distribution.
 	z95 = 1.96
 )
@@ -31,23 +36,29 @@ func (i Interval) Spread() float64 {
 	return 100 * max(i.High-i.Center, i.Center-i.Low) / i.Center
 }
 
-func median(values []float64) float64 { return medianOf(values).Center }
-
-// medianOf estimates the median of the distribution that values come from. With fewer than MinRuns
+// Median estimates the median of the distribution that values come from. With fewer than MinRuns
 // values, the interval is their range.
-func medianOf(values []float64) Interval {
+func Median(values []float64) Interval {
 	// The number of values below the true median is binomially distributed.
 	return byRank(values, math.Sqrt(float64(len(values)))/2)
 }
 
-// changeOf estimates by how many percent the values in after are larger than those in before. This is the
-// Hodges-Lehmann estimate, with the interval that corresponds to the Mann-Whitney U test. All values must be
-// positive.
-func changeOf(before, after []float64) Interval {
+// Change estimates by how many percent the values in after are larger than those in before. All values must be positive.
+func Change(before, after []float64) Interval {
+	return comparePairs(before, after, func(b, a float64) float64 { return 100 * (a/b - 1) })
+}
+
+// Difference estimates by how much the values in after are larger than those in before.
+func Difference(before, after []float64) Interval {
+	return comparePairs(before, after, func(b, a float64) float64 { return a - b })
+}
+
+// comparePairs returns the Hodges-Lehmann estimate, with the interval that corresponds to the Mann-Whitney U test.
+func comparePairs(before, after []float64, change func(before, after float64) float64) Interval {
 	var changes []float64
 	for _, b := range before {
 		for _, a := range after {
-			changes = append(changes, 100*(a/b-1))
+			changes = append(changes, change(b, a))
 		}
 	}
 	n, m := float64(len(before)), float64(len(after))
@@ -66,3 +77,14 @@ func byRank(values []float64, deviation float64) Interval {
 
 // ContainsZero reports whether a change could be mere noise.
 func (i Interval) ContainsZero() bool { return i.Low <= 0 && i.High >= 0 }
+
+// AtMost judges the whole interval against a limit. Noise widens the interval, so it cannot cause a pass.
+func (i Interval) AtMost(limit float64) evidence.Status {
+	switch {
+	case i.High <= limit:
+		return evidence.Observed
+	case i.Low > limit:
+		return evidence.Failed
+	}
+	return evidence.Missing
+}
