@@ -94,7 +94,7 @@ func (s *Set) effectOf(f Fault, samples map[string][]calls.Sample) Effect {
 	}
 	stale := map[experiment.Period]staleness.Summary{}
 	for period, w := range f.Periods {
-		stale[period] = s.Staleness.SummaryBetween(w.From, w.To)
+		stale[period] = s.StalenessIn(period, w.From, w.To)
 	}
 	for _, service := range Services {
 		all := samples[service.Group]
@@ -157,6 +157,14 @@ func rateIn(w calls.Window, samples []calls.Sample, mayRest bool) *float64 {
 		return nil
 	}
 	return new(math.Round(1e8*float64(sent)/float64(elapsed)) / 100)
+}
+
+// StalenessIn measures the writes from first until last, which belong to a period.
+func (s *Set) StalenessIn(period experiment.Period, first, last int64) staleness.Summary {
+	if period == experiment.PeriodBefore {
+		return s.Staleness.SummaryBefore(first, last)
+	}
+	return s.Staleness.SummaryBetween(first, last)
 }
 
 // worstStaleness returns the staleness of the slowest place that serves a group of requests, or nil.

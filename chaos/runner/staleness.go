@@ -32,7 +32,7 @@ func (r *execution) measureStaleness(
 	began := r.cfg.Sched.Now()
 	last := tracker.LatestLineTime()
 	for {
-		value, unseen, err := tracker.SummaryBetween(w.From, min(last, cmp.Or(w.To, last))).ProbeValue(*p.Staleness)
+		value, unseen, err := r.cfg.Measures.StalenessIn(p.Period, w.From, min(last, cmp.Or(w.To, last))).ProbeValue(*p.Staleness)
 		ms := math.Ceil(calls.Milliseconds(value)*10) / 10
 		waited := hasWaited || r.cfg.Sched.Now().Sub(began) > stalenessTimeout
 		switch {

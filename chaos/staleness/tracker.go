@@ -117,7 +117,22 @@ func (t *Tracker) LatestLineTime() int64 {
 func (t *Tracker) Summary() Summary { return t.SummaryBetween(0, never) }
 
 // SummaryBetween is like Summary, but measures only the writes that were acknowledged from first until last.
-func (t *Tracker) SummaryBetween(first, last int64) Summary {
+func (t *Tracker) SummaryBetween(first, last int64) Summary { return t.summarize(first, last, never) }
+
+// SummaryBefore is like SummaryBetween, but also ignores the responses after last. A fault that begins then can hold back earlier
+// writes, but that delay does not belong to the time before the fault.
+func (t *Tracker) SummaryBefore(first, last int64) Summary {
+	s := t.summarize(first, last, last)
+	for _, p := range s.Places {
+		p.Pending = 0
+	}
+	return s
+}
+
+func (t *Tracker) summarize(first, last, lastResponse int64) Summary {
+	received := func(all []observation) []observation {
+		return slices.DeleteFunc(slices.Clone(sortBySent(all)), func(o observation) bool { return o.received > lastResponse })
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var s Summary
@@ -126,7 +141,7 @@ func (t *Tracker) SummaryBetween(first, last int64) Summary {
 	}
 	commits := selected(t.commits)
 	for _, edge := range slices.Sorted(maps.Keys(t.responses)) {
-		seen := sortBySent(t.responses[edge])
+		seen := received(t.responses[edge])
 		p := s.ensurePlace(edge, false)
 		p.Interval = p90Interval(seen)
 		p.Pending += p.recordVisibility(commits, seen, 1)
@@ -145,7 +160,7 @@ func (t *Tracker) SummaryBetween(first, last int64) Summary {
 	for key, answers := range t.dnsAnswers {
 		p := s.ensurePlace(key.place, true)
 		p.Interval = Duration(float64(intervals[key.place]) * speed)
-		p.recordNameVisibility(t.associations[key.api], sortBySent(answers), speed, first, last)
+		p.recordNameVisibility(t.associations[key.api], received(answers), speed, first, last)
 	}
 	return s
 }
