@@ -33,7 +33,10 @@ func Parse(text []byte, files fs.FS) (name string, content *statev1.DnsProfile, 
 
 // ParseValue is like Parse for a profile inside another document. If files is nil, the profile cannot name files.
 func ParseValue(profile *document.Value, files fs.FS) (name string, content *statev1.DnsProfile, err error) {
-	p := parser{files: files, content: &statev1.DnsProfile{}}
+	p := parser{files: files}
+	if p.content, err = parseBase(profile.Get("base")); err != nil {
+		return "", nil, err
+	}
 	if err := forEachKey(profile, p.parseKey); err != nil {
 		return "", nil, err
 	}
@@ -55,6 +58,8 @@ func (p *parser) parseKey(key string, v *document.Value) (err error) {
 	switch key {
 	case "name":
 		p.name, err = parseString(v)
+	case "base":
+		// The other keys override the base, so it has been read first.
 	case "enqueue":
 		c.Enqueue, err = p.parseDistribution(v)
 	case "sync":
@@ -83,7 +88,7 @@ func (p *parser) parseKey(key string, v *document.Value) (err error) {
 		}
 	default:
 		return v.Errorf("unknown key %q: must be one of name, enqueue, sync, pending, principal, detection, "+
-			"lost, positive-ttl, negative-ttl, reorder, lag, resolver", key)
+			"lost, positive-ttl, negative-ttl, reorder, lag, resolver, base", key)
 	}
 	if err != nil {
 		return err
