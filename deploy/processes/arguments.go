@@ -47,6 +47,9 @@ func (s *Supervisor) commandArguments(m *Member) []string {
 		if s.state.OtherServices != "" {
 			args = append(args, "--other-services", s.state.OtherServices)
 		}
+		if s.state.ElectionTimeout > 0 {
+			args = append(args, "--heartbeat", s.state.ElectionTimeout.String())
+		}
 		if m.Joined {
 			return append(args, "--peers", strings.Join(peers, ","))
 		}

@@ -29,6 +29,8 @@ type Layout struct {
 	// EdgeStaleness, if set, is the value of --max-staleness for all edges, including those that are added
 	// later. In a new cluster, MaxStaleness overrides it for individual edges.
 	EdgeStaleness *time.Duration
+	// ElectionTimeout is --heartbeat of a new cluster's nodes. Zero selects the default.
+	ElectionTimeout time.Duration
 	// FreePorts picks a free port for every address that is not set here.
 	FreePorts bool
 	// These are listen addresses. API, Admin and Proxy are those of the whole cluster, GRPC is the first
@@ -139,6 +141,7 @@ func (l *Layout) applyTo(s *State, binary, data string) error {
 	}
 	if fresh {
 		s.AZs = l.AZs
+		s.ElectionTimeout = l.ElectionTimeout
 		// Each availability zone gets a DNS server, so that the others keep working when the processes of one are killed.
 		dnsServers := max(defaults.DNS, len(l.AZs))
 		for _, role := range []struct {
