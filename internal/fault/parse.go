@@ -19,8 +19,22 @@ const bothWays = "links"
 
 // Parse reads the text of a fault. It is made of words, so that a shell needs no quotes. Only the
 // target of an outage can be in double quotes, because a Name tag can contain spaces and commas.
-func Parse(text string) (Fault, error) {
+func Parse(text string) (Fault, error) { return newParser(text).whole(text) }
+
+// ParseAllowingZero is like Parse, but accepts zero as a time or a percentage. Such a fault is a placebo, which describes the first
+// point of a curve. It must not be injected, because a Percent of zero otherwise means all traffic.
+func ParseAllowingZero(text string) (f Fault, isPlacebo bool, err error) {
 	p := newParser(text)
+	p.allowsZero = true
+	if f, err = p.whole(text); err == nil && f.Time == 0 && f.Jitter > 0 {
+		err = fmt.Errorf("fault %q: a jitter needs a time above 0", text)
+	}
+	return f, p.isPlacebo, err
+}
+
+var zero = pattern.Lazy(`^[+-]?0+(\.0+)?(%|us|ms|s|m|h)?$`)
+
+func (p *parser) whole(text string) (Fault, error) {
 	f, err := p.fault()
 	if err == nil {
 		err = p.end()
@@ -49,7 +63,8 @@ func ParseArguments(arguments []string) (Fault, error) {
 // parser reads words. A comma is a word of its own, and so is a string in double quotes, which keeps its quotes.
 type parser struct {
 	// words is the rest of the text, and consumed is the part that has been read.
-	words, consumed []string
+	words, consumed       []string
+	allowsZero, isPlacebo bool
 }
 
 func newParser(text string) *parser {
@@ -132,6 +147,8 @@ func (p *parser) fault() (f Fault, err error) {
 			}
 		case word == "":
 			return f, fmt.Errorf("%s needs %s: it %w", f.Effect, a.name, a.read(&Fault{}, ""))
+		case p.allowsZero && zero().MatchString(word) && slices.Contains([]string{howLong.name, share.name, jitter.name}, a.name):
+			p.isPlacebo = p.isPlacebo || a.name != jitter.name
 		default:
 			if err := a.read(&f, word); err != nil {
 				return f, fmt.Errorf("%s %q: %w", a.name, word, err)
