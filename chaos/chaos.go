@@ -96,9 +96,6 @@ const (
 	ReportFile     = "report.html"
 )
 
-// Bounds are the time limits that the checkers apply (docs/reference/chaos.md).
-var Bounds = check.Config{Converges: 30 * time.Second, Brief: verdict.Brief, Progress: 20 * time.Second}
-
 // Result is the result of a run. Outcome is derived from the other fields, and all output for people and
 // programs is derived from Outcome.
 type Result struct {
@@ -189,7 +186,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	if err := cfg.createResultsDirectory(); err != nil {
 		return nil, err
 	}
-	observer := NewObserver()
+	observer := NewObserver(cfg.Judged.Cluster)
 	shown := &progressReporter{cfg: cfg, measures: observer.Measures}
 	var traffic usertraffic.Collector
 	record, err := history.Create(filepath.Join(cfg.Out, historyFile), func(l history.Line) {

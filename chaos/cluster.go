@@ -18,6 +18,8 @@ import (
 // LayoutOf returns the layout of a temporary cluster.
 func LayoutOf(c experiment.Cluster) processes.Layout {
 	layout := processes.Layout{Nodes: c.Nodes, Edges: c.Edges, Settings: load.TemporaryClusterSettings()}
+	layout.AZs = c.Zones
+	layout.ElectionTimeout = time.Duration(c.ElectionTimeout)
 	if c.DNSProfile != "" {
 		layout.Settings = &adminv1.Settings{DnsProfile: &c.DNSProfile, CustomDnsProfile: c.CustomDNS}
 	}
@@ -40,6 +42,8 @@ func DescribeCluster(ctx context.Context, dir string) (experiment.Cluster, error
 	if err != nil {
 		return c, err
 	}
+	c.Zones = running.State.AZs
+	c.ElectionTimeout = experiment.Milliseconds(running.State.ElectionTimeout)
 	for _, m := range running.State.Members {
 		switch m.Role {
 		case fault.Node:

@@ -1,12 +1,16 @@
 package chaos
 
 import (
+	"cmp"
 	"context"
+	"time"
 
 	"github.com/posternhq/postern/chaos/calls"
 	"github.com/posternhq/postern/chaos/check"
+	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/measure"
+	"github.com/posternhq/postern/chaos/verdict"
 )
 
 // Observer checks and measures the history of a run while it is written. It implements runner.Observer.
@@ -14,10 +18,18 @@ type Observer struct {
 	Checkers *check.Checkers
 	Measures *measure.Set
 	recorder *history.Recorder
+	// bounds holds the time limits that the checkers apply (docs/reference/chaos.md).
+	bounds check.Config
 }
 
-// NewObserver returns the Observer of an empty history.
-func NewObserver() *Observer { return &Observer{Checkers: check.New(Bounds), Measures: &measure.Set{}} }
+// NewObserver returns the Observer of an empty history. A nil cluster stands for the default cluster.
+func NewObserver(cluster *experiment.Cluster) *Observer {
+	timeout := cmp.Or(cluster, &experiment.Cluster{}).ElectionTimeoutOrDefault()
+	// A shorter timeout does not shorten the pauses between connection attempts.
+	unit := max(timeout, time.Second)
+	bounds := check.Config{Converges: 30 * unit, Brief: verdict.Brief, Progress: 20 * unit, ElectionTimeout: timeout}
+	return &Observer{Checkers: check.New(bounds), Measures: &measure.Set{}, bounds: bounds}
+}
 
 // Attach sets the recorder that passes its lines to Add.
 func (o *Observer) Attach(recorder *history.Recorder) {

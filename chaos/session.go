@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/posternhq/postern/chaos/check"
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/load"
 	"github.com/posternhq/postern/chaos/measure"
@@ -16,7 +15,7 @@ import (
 // Session runs an experiment under load, on real processes or in a simulation.
 type Session struct {
 	Observer *Observer
-	// Steps configures the experiment's steps. Run sets Measures and HasLoad.
+	// Steps configures the experiment's steps. Run sets Measures, HasLoad and Associate.
 	Steps runner.Config
 	// Load configures the clients. Run sets Record. There is no load if the rate is 0.
 	Load load.Config
@@ -53,7 +52,7 @@ func (s Session) Run(ctx, asked context.Context) (*runner.Journal, error) {
 	// deviation.
 	complete := err == nil && journal.Stopped == nil && !(journal.Deviated && s.Steps.Experiment.Runtime.FailFast)
 	if complete {
-		awaitProgress(running, clock, s.Observer.Checkers)
+		awaitProgress(running, clock, s.Observer)
 		awaitPeriodAfter(running, clock, s.Observer.Measures, journal)
 	}
 	stop()
@@ -70,6 +69,9 @@ func (s Session) Run(ctx, asked context.Context) (*runner.Journal, error) {
 func (s Session) executeSteps(ctx context.Context, clients *load.Load) (*runner.Journal, error) {
 	s.Steps.Measures = s.Observer.Measures
 	s.Steps.HasLoad = clients != nil
+	if clients != nil {
+		s.Steps.Associate = clients.MeasureAssociation
+	}
 	s.BeforeSteps(clients)
 	if s.AfterSteps != nil {
 		defer s.AfterSteps()
@@ -79,9 +81,9 @@ func (s Session) executeSteps(ctx context.Context, clients *load.Load) (*runner.
 
 // awaitProgress waits until the load's writes have decided guarantee 16. A run calls it after the last fault, because a
 // load that stopped at once could not tell a cluster that is electing a leader from one that is stuck.
-func awaitProgress(ctx context.Context, clock sched.Scheduler, checkers *check.Checkers) {
+func awaitProgress(ctx context.Context, clock sched.Scheduler, o *Observer) {
 	began := clock.Now()
-	for ctx.Err() == nil && checkers.AwaitsWrite() && clock.Now().Sub(began) < 2*Bounds.Progress {
+	for ctx.Err() == nil && o.Checkers.AwaitsWrite() && clock.Now().Sub(began) < 2*o.bounds.Progress {
 		sched.Pause(ctx, clock, 20*time.Millisecond)
 	}
 }
@@ -113,7 +115,7 @@ type finalChecker interface {
 // stopped. It waits for changes to propagate, optionally restarts a node and compares the nodes' states,
 // and reads back what the clients wrote. If no node responds, it adds that to the journal as a failure.
 func (s Session) recordFinalState(ctx context.Context, clients finalChecker, journal *runner.Journal) {
-	clients.AwaitConvergence(ctx, 2*Bounds.Converges, DelaysDNSChanges(s.Steps.Experiment))
+	clients.AwaitConvergence(ctx, 2*s.Observer.bounds.Converges, DelaysDNSChanges(s.Steps.Experiment))
 	// If the node does not restart in time, the other results of the run remain valid.
 	if s.RestartFollower != nil && s.RestartFollower(ctx) == nil {
 		clients.RecordStateHashes(ctx)

@@ -7,6 +7,7 @@
 package check
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strconv"
@@ -52,6 +53,8 @@ type Config struct {
 	Brief time.Duration
 	// Progress is the time within which a write must succeed while a majority of the voters can communicate.
 	Progress time.Duration
+	// ElectionTimeout is the timeout of the nodes. Zero means a second.
+	ElectionTimeout time.Duration
 }
 
 // Titles contains the short title of each guarantee, indexed by its number.
@@ -102,7 +105,11 @@ func New(cfg Config) *Checkers {
 	c := &Checkers{
 		faults:   f,
 		warnings: warningCollector{samples: map[string]int{}, overThreshold: map[string]int{}},
-		progress: &progressChecker{baseChecker: of(16), bound: cfg.Progress.Microseconds()},
+		progress: &progressChecker{
+			baseChecker: of(16),
+			bound:       cfg.Progress.Microseconds(),
+			health:      raftHealth{timeout: cmp.Or(cfg.ElectionTimeout, time.Second)},
+		},
 	}
 	c.checkers = []checker{
 		&durabilityChecker{

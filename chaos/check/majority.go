@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/internal/fault"
@@ -30,6 +31,8 @@ func (p period) isTransfer() bool {
 type raftHealth struct {
 	voters []period
 	faults []period
+	// timeout is the election timeout. The table of faults calls a delay mild if it suits a timeout of a second.
+	timeout time.Duration
 }
 
 func (h *raftHealth) add(l history.Line) {
@@ -64,7 +67,7 @@ func (h *raftHealth) majorityThroughout(from, to int64) []string {
 		if !p.overlaps(from, to) {
 			continue
 		}
-		switch effectOnNodes(p) {
+		switch h.effectOnNodes(p) {
 		case disablesNodes:
 			healthy = slices.DeleteFunc(healthy, func(node string) bool { return slices.Contains(p.line.Members, node) })
 		case separatesNodes:
@@ -144,13 +147,13 @@ const (
 	slowsNodes
 )
 
-func effectOnNodes(p period) nodeEffect {
+func (h *raftHealth) effectOnNodes(p period) nodeEffect {
 	f := p.fault
 	switch parts := disturbedParts(p.line); {
 	case strings.HasPrefix(p.line.Value, history.RaftOperation):
 		// Voters lines describe changes of the members, and the progress checker allows time for transfers.
 		return harmless
-	case f.IsMild():
+	case f.IsMild() && (h.timeout >= time.Second || !f.Has(fault.Slows)):
 		return harmless
 	case f.Kind == fault.Link && strings.Contains(p.line.Value, ":"):
 		// The address at one end may belong to a node.

@@ -15,8 +15,8 @@ const (
 	// maxAttemptGap is the longest time, in microseconds, in which no write may be in flight during a stall. A longer
 	// gap could hide a moment in which a write would have succeeded.
 	maxAttemptGap = 2_500_000
-	// maxTransferTime is the longest time, in microseconds, for which one transfer of the leadership may block writes.
-	maxTransferTime = 2_000_000
+	// transferTimeouts is the number of election timeouts for which one transfer of the leadership may block writes.
+	transferTimeouts = 2
 )
 
 // progressChecker checks guarantee 16: once a majority of the voters can communicate, a write succeeds within the
@@ -108,7 +108,7 @@ func (p *progressChecker) judgeStall(last history.Line) {
 func (p *progressChecker) transferTime() (total int64) {
 	for _, f := range p.health.faults {
 		if f.isTransfer() && f.overlaps(p.now-p.bound, p.now) {
-			total += min(min(f.to, p.now)-f.line.Call, maxTransferTime)
+			total += min(min(f.to, p.now)-f.line.Call, transferTimeouts*p.health.timeout.Microseconds())
 		}
 	}
 	return total

@@ -17,6 +17,7 @@ import (
 	"github.com/posternhq/postern/dnsprop/propagation"
 	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/file/document"
+	"github.com/posternhq/postern/internal/pattern"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -36,8 +37,36 @@ type Cluster struct {
 	DNSProfile   string          `yaml:"dns_profile,omitempty" json:"dns_profile,omitempty"`
 	DNSSpeed     float64         `yaml:"dns_speed,omitempty" json:"dns_speed"`
 	MaxStaleness StalenessBounds `yaml:"max_staleness,omitempty" json:"max_staleness_ms,omitempty"`
+	// ElectionTimeout is the nodes' heartbeat and election timeout.
+	ElectionTimeout Milliseconds `yaml:"election_timeout,omitempty" json:"election_timeout_ms,omitempty"`
+	// Zones lists the availability zones among which the processes are distributed.
+	Zones []string `yaml:"zones,omitempty,flow" json:"zones,omitempty"`
 	// CustomDNS is the content of the profile DNSProfile, or nil if that profile is built in.
 	CustomDNS *statev1.DnsProfile `yaml:"-" json:"-"`
+}
+
+// Milliseconds is a duration that JSON has in milliseconds, and YAML with its unit.
+type Milliseconds time.Duration
+
+// MarshalJSON implements json.Marshaler.
+func (m Milliseconds) MarshalJSON() ([]byte, error) {
+	return json.Marshal(time.Duration(m).Milliseconds())
+}
+
+// MarshalYAML implements yaml.Marshaler.
+func (m Milliseconds) MarshalYAML() (any, error) { return time.Duration(m), nil }
+
+// CheckElectionTimeout returns an error if a cluster of an experiment cannot have an election timeout.
+func CheckElectionTimeout(timeout time.Duration) error {
+	if timeout < 100*time.Millisecond || timeout > 10*time.Second {
+		return errors.New("must be a time from 100ms to 10s")
+	}
+	return nil
+}
+
+// ElectionTimeoutOrDefault returns the election timeout of the nodes.
+func (c Cluster) ElectionTimeoutOrDefault() time.Duration {
+	return cmp.Or(time.Duration(c.ElectionTimeout), time.Second)
 }
 
 // StalenessBounds holds how long edges serve without contact to the nodes, by an edge's name or by AllEdges. A bound of
@@ -123,6 +152,10 @@ func (c Cluster) Or(other Cluster) Cluster {
 		c.CustomDNS = other.CustomDNS
 	}
 	c.DNSSpeed = cmp.Or(c.DNSSpeed, other.DNSSpeed)
+	c.ElectionTimeout = cmp.Or(c.ElectionTimeout, other.ElectionTimeout)
+	if c.Zones == nil {
+		c.Zones = other.Zones
+	}
 	if c.MaxStaleness == nil {
 		c.MaxStaleness = other.MaxStaleness
 	}
@@ -147,6 +180,10 @@ func (c Cluster) Unmet(actual Cluster) string {
 		return wording.Counted(c.Nodes, "node")
 	case wanted.Edges != actual.Edges:
 		return wording.Counted(c.Edges, "edge")
+	case wanted.ElectionTimeoutOrDefault() != actual.ElectionTimeoutOrDefault():
+		return fmt.Sprint("an election timeout of ", c.ElectionTimeoutOrDefault())
+	case !slices.Equal(wanted.Zones, actual.Zones):
+		return "the zones " + strings.Join(c.Zones, ",")
 	case wanted.DNSProfile != actual.DNSProfile:
 		return "the DNS profile " + c.DNSProfile
 	case !proto.Equal(wanted.CustomDNS, actual.CustomDNS):
@@ -173,7 +210,14 @@ func (c Cluster) String() string {
 	if c.DNSSpeed != 0 && c.DNSSpeed != 1 {
 		dns += fmt.Sprintf(" at %g times real time", c.DNSSpeed)
 	}
-	return fmt.Sprintf("%s, %s, %s, and %v", wording.Counted(c.Nodes, "node"), wording.Counted(c.Edges, "edge"), dns, c.MaxStaleness)
+	parts := []string{wording.Counted(c.Nodes, "node"), wording.Counted(c.Edges, "edge")}
+	if len(c.Zones) > 0 {
+		parts = append(parts, "the zones "+strings.Join(c.Zones, ","))
+	}
+	if c.ElectionTimeout != 0 {
+		parts = append(parts, fmt.Sprint("an election timeout of ", c.ElectionTimeoutOrDefault()))
+	}
+	return fmt.Sprintf("%s, %s, and %v", strings.Join(parts, ", "), dns, c.MaxStaleness)
 }
 
 func (p *parser) parseCluster(v *document.Value) (c Cluster) {
@@ -187,6 +231,22 @@ func (p *parser) parseCluster(v *document.Value) (c Cluster) {
 				p.errorf(v, "dns_speed must be a number from 1 to %d", MaxDNSSpeed)
 			}
 		},
+		"election_timeout": func(v *document.Value) {
+			// Text that is no time yields 0, which is out of range.
+			timeout, _ := time.ParseDuration(v.Text)
+			if err := CheckElectionTimeout(timeout); err != nil {
+				p.errorf(v, "election_timeout %v", err)
+			}
+			c.ElectionTimeout = Milliseconds(timeout)
+		},
+		"zones": func(v *document.Value) {
+			p.forEachItem(v, "zones", func(v *document.Value) {
+				if !zoneName().MatchString(v.Text) {
+					p.errorf(v, "the zone %q must be a letter, or a name such as us-west-2a", v.Text)
+				}
+				c.Zones = append(c.Zones, v.Text)
+			})
+		},
 		"max_staleness": func(v *document.Value) { c.MaxStaleness = p.parseStalenessBounds(v) },
 	})
 	if err := c.MaxStaleness.CheckEdges(cmp.Or(c.Edges, DefaultEdges)); err != nil {
@@ -194,6 +254,8 @@ func (p *parser) parseCluster(v *document.Value) (c Cluster) {
 	}
 	return c
 }
+
+var zoneName = pattern.Lazy(`^([a-z]+(-[a-z]+)+-[0-9]+)?[a-z]$`)
 
 // parseDNSProfile reads the name of a built-in profile, or the keys of a custom profile.
 func (p *parser) parseDNSProfile(v *document.Value) (name string, custom *statev1.DnsProfile) {

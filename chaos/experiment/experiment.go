@@ -38,6 +38,8 @@ type Experiment struct {
 	Safeguards        []*Safeguard
 	// Cluster holds what the file states about its cluster.
 	Cluster Cluster
+	// Rate is the rate of each client of the built-in load, or nil if the file does not state it.
+	Rate *float64
 	// Client is nil unless the experiment tests a deployed application.
 	Client *Client
 	// Notes point out the parts of the file that are ignored, or whose meaning may be surprising.
@@ -160,6 +162,8 @@ type HTTP struct {
 // Staleness and Recovery is set.
 type Postern struct {
 	Fault fault.Fault
+	// IsPlacebo is true if a variable has set the strength of Fault to zero. The step then marks the periods, but injects nothing.
+	IsPlacebo bool
 	// For is the fault's duration. If it is 0, the fault lasts until the rollbacks have finished.
 	For time.Duration
 	// Operation is one of Operations or RaftOperations.
@@ -175,6 +179,8 @@ type Postern struct {
 	Calls     string
 	Quantile  float64
 	Staleness *Staleness
+	// Association makes this activity a probe that measures when this name server or client gets a new name.
+	Association string
 	// Recovery makes this activity a probe that measures how long the experiment's Client needs to recover.
 	Recovery bool
 	// CallRecovery makes a probe of Calls return the time that the requests needed to recover from a fault.

@@ -37,7 +37,8 @@ func (p *parser) parseExtensions(v *document.Value, e *Experiment) {
 			p.parseStrictMap(v, "the extension postern", keyParsers{
 				"name":    nil,
 				"client":  func(v *document.Value) { e.Client = p.parseClient(v) },
-				"cluster": func(v *document.Value) { e.Cluster = p.parseCluster(v) },
+				"cluster": p.expanding(func(v *document.Value) { e.Cluster = p.parseCluster(v) }),
+				"rate":    p.expanding(func(v *document.Value) { e.Rate = p.parseRate(v) }),
 				"programs": func(v *document.Value) {
 					p.forEachItem(v, "programs", func(v *document.Value) { e.Programs = append(e.Programs, p.parseProgram(v, e.Programs)) })
 				},
@@ -51,6 +52,17 @@ func (p *parser) parseExtensions(v *document.Value, e *Experiment) {
 			p.notef(v, "the extension %q is ignored", name.Text)
 		}
 	})
+}
+
+// MaxRate limits the operations per second of each client of the built-in load.
+const MaxRate = 1000
+
+func (p *parser) parseRate(v *document.Value) *float64 {
+	rate, ok := v.Float()
+	if !ok || !(rate >= 0 && rate <= MaxRate) {
+		p.errorf(v, "rate must be a number from 0 to %d", MaxRate)
+	}
+	return &rate
 }
 
 func (p *parser) parseProgram(v *document.Value, others []*Program) *Program {

@@ -53,6 +53,8 @@ func sortAndDedupErrors(all []*document.Error) []*document.Error {
 // parser collects errors. After an error, it continues with the next key.
 type parser struct {
 	Options
+	// early holds the variables whose values are known before the run.
+	early            Settings
 	errs             []*document.Error
 	notes            []*document.Error
 	activitiesByName map[string]*Activity
@@ -92,6 +94,10 @@ func (p *parser) notef(v *document.Value, format string, args ...any) {
 func (p *parser) parseExperiment(v *document.Value) *Experiment {
 	e := &Experiment{Document: v, Configuration: map[string]Setting{}, Secrets: map[string]map[string]Setting{},
 		Runtime: Runtime{Hypothesis: BeforeAndAfter, Every: time.Second, Rollbacks: RollbackDefault}}
+	if configuration := v.Get("configuration"); configuration != nil {
+		e.Configuration = p.parseSettings(configuration, "the configuration")
+	}
+	p.early = p.earlyValues(e.Configuration)
 	ok := p.parseLenientMap(v, "an experiment", keyParsers{
 		"title":       p.stringParser(&e.Title, "the title"),
 		"description": p.stringParser(&e.Description, "the description"),
@@ -103,7 +109,7 @@ func (p *parser) parseExperiment(v *document.Value) *Experiment {
 				e.Tags = append(e.Tags, tag)
 			})
 		},
-		"configuration": func(v *document.Value) { e.Configuration = p.parseSettings(v, "the configuration") },
+		"configuration": nil,
 		"secrets": func(v *document.Value) {
 			if v.Kind != document.Map {
 				p.errorf(v, "secrets must be keys with values, not %s", v.Kind)

@@ -146,11 +146,14 @@ func (p *parser) parsePosternProvider(v *document.Value, a *Activity) *Postern {
 	out := &Postern{}
 	var fields []string
 	one := func(name string, read func(*document.Value)) func(*document.Value) {
-		return func(v *document.Value) { fields = append(fields, name); read(v) }
+		return func(v *document.Value) {
+			fields = append(fields, name)
+			p.expanding(read)(v)
+		}
 	}
 	p.parseStrictMap(v, "a provider of type postern", keyParsers{
 		"type": nil, "secrets": nil, "configuration": nil,
-		"for":    p.durationParser(&out.For, "for"),
+		"for":    p.expanding(p.durationParser(&out.For, "for")),
 		"period": func(v *document.Value) { p.parsePeriod(v, out) },
 		"recovery": one("recovery", func(v *document.Value) {
 			switch whose := strings.TrimSpace(v.Text); {
@@ -163,10 +166,15 @@ func (p *parser) parsePosternProvider(v *document.Value, a *Activity) *Postern {
 				p.errorf(v, "recovery %q: must be client, or whose requests, such as writes, edges, dns or own", v.Text)
 			}
 		}),
-		"fault": one("fault", func(v *document.Value) {
+		"fault": one("fault", func(expanded *document.Value) {
 			var err error
-			if out.Fault, err = fault.Parse(v.Text); err != nil {
-				p.errorf(v, "%v", err)
+			if expanded.Text == textOf(v.Get("fault")) {
+				out.Fault, err = fault.Parse(expanded.Text)
+			} else {
+				out.Fault, out.IsPlacebo, err = fault.ParseAllowingZero(expanded.Text)
+			}
+			if err != nil {
+				p.errorf(expanded, "%v", err)
 			}
 		}),
 		"cluster": one("cluster", func(v *document.Value) { p.parseClusterOperation(v, out) }),
@@ -194,7 +202,8 @@ func (p *parser) parsePosternProvider(v *document.Value, a *Activity) *Postern {
 			}
 			out.Calls, out.Quantile = whose, fraction
 		}),
-		"staleness": one("staleness", func(v *document.Value) { out.Staleness = p.parseStalenessProbe(v) }),
+		"staleness":   one("staleness", func(v *document.Value) { out.Staleness = p.parseStalenessProbe(v) }),
+		"association": one("association", func(v *document.Value) { out.Association = p.parseAssociationProbe(v) }),
 		"errors": one("errors", func(v *document.Value) {
 			if out.Calls = strings.TrimSpace(v.Text); !isRequestGroup(out.Calls) {
 				p.errorf(v, "errors %q: must be whose, such as edges, nodes, writes, reads, dns, own, all, edge1 or ns2", v.Text)
@@ -209,7 +218,8 @@ func (p *parser) parsePosternProvider(v *document.Value, a *Activity) *Postern {
 	asks := out.Guarantee > 0 || out.IsMeasurement()
 	switch {
 	case len(fields) != 1:
-		p.errorf(v, "a provider of type postern must have one of fault, cluster, program, guarantee, latency, errors, staleness and recovery")
+		p.errorf(v, "a provider of type postern must have one of fault, cluster, program, guarantee, latency, errors, "+
+			"staleness, association and recovery")
 	case out.For != 0 && fields[0] != "fault":
 		p.errorf(v, "only a fault can have for")
 	case asks && textOf(a.At.Get("type")) == "action":

@@ -21,7 +21,9 @@ type Staleness struct {
 const Revoked = "revoked"
 
 // IsMeasurement reports whether the activity is a probe that returns a number.
-func (p *Postern) IsMeasurement() bool { return p.Calls != "" || p.Staleness != nil || p.Recovery }
+func (p *Postern) IsMeasurement() bool {
+	return p.Calls != "" || p.Staleness != nil || p.Recovery || p.Association != ""
+}
 
 // IsErrorRate reports whether the activity returns a percentage. The other measurements return milliseconds.
 func (p *Postern) IsErrorRate() bool { return p.Calls != "" && p.Quantile == 0 && !p.CallRecovery }

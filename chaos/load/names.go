@@ -38,6 +38,8 @@ type DNSLimits struct {
 	Removed time.Duration
 	// Added is how long after its creation a name may still be missing.
 	Added time.Duration
+	// Pending is how long a new endpoint may be pending.
+	Pending time.Duration
 	// Speed is the speed of the DNS clock.
 	Speed float64
 }
@@ -66,9 +68,10 @@ func DNSLimitsFor(s *adminv1.Settings) (DNSLimits, error) {
 	delay := profile.MaxDelay() + profile.Lag
 	real := func(d time.Duration) time.Duration { return time.Duration(float64(d) / s.GetDnsSpeed()) }
 	out := DNSLimits{
-		TTL:   uint32(real(ttl) / time.Second),
-		Added: real(profile.Endpoint.Max() + delay + negativeTTL),
-		Speed: s.GetDnsSpeed(),
+		TTL:     uint32(real(ttl) / time.Second),
+		Added:   real(profile.Endpoint.Max() + delay + negativeTTL),
+		Pending: real(profile.Endpoint.Max()),
+		Speed:   s.GetDnsSpeed(),
 	}
 	if profile.Lost == 0 && !profile.Reorder {
 		out.Removed = real(delay+ttl+cache.ServeStale) + removalGrace
@@ -131,11 +134,7 @@ func (l *Load) toggleEndpointAssociation(ctx context.Context, c *client, _ int) 
 		l.cfg.Record.AddEvent(l.dnsLimits.NameAddedLine(l.aliasHost(a)))
 	}
 	answered := l.cfg.Record.BeginCall(c.line(history.Write, history.Association+a.api, said))
-	version, err := l.callAPIGateway(ctx, c.target, "PATCH", "/restapis/"+a.api, "", map[string]any{
-		"patchOperations": []any{
-			map[string]string{"op": operation, "path": "/endpointConfiguration/vpcEndpointIds", "value": l.private.endpoint},
-		},
-	}, nil)
+	version, err := l.changeAssociation(ctx, c.target, a.api, operation)
 	answered(func(line *history.Line) { setOutcome(line, version, err) })
 	if err == nil {
 		if associated {

@@ -10,6 +10,7 @@ import (
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/measure"
+	"github.com/posternhq/postern/chaos/staleness"
 	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/internal/display/chart"
 	"github.com/posternhq/postern/internal/fault"
@@ -20,6 +21,8 @@ type focus struct {
 	// group selects requests. If it is empty, the subject is the staleness of the DNS places or of the edges.
 	group string
 	isDNS bool
+	// isAssociation selects the results of the association probes instead.
+	isAssociation bool
 	// limit is the upper bound of a latency or a staleness in milliseconds, or nil.
 	limit *float64
 }
@@ -58,6 +61,9 @@ func (in Input) chooseFocus() focus {
 }
 
 func focusOfProbe(probe verdict.Probe, p *experiment.Postern) (f focus) {
+	if p.Association != "" {
+		return focus{isAssociation: true}
+	}
 	if bound, err := probe.Run.UpperBound(); err == nil && bound > 0 && (p.Quantile > 0 || p.Staleness != nil) {
 		f.limit = new(calls.Milliseconds(bound))
 	}
@@ -72,9 +78,12 @@ func focusOfProbe(probe verdict.Probe, p *experiment.Postern) (f focus) {
 // drawCharts fills in the charts of the focus, and those of the other services.
 func (p *page) drawCharts(c *historySummary) {
 	f := p.chooseFocus()
-	if f.group == "" {
+	switch {
+	case f.isAssociation:
+		p.FocusCharts = p.associationBars()
+	case f.group == "":
 		p.FocusCharts = p.stalenessBars(f)
-	} else {
+	default:
 		p.FocusCharts = c.requestPlots(f.group, f.limit)
 	}
 	for _, service := range measure.Services {
@@ -113,4 +122,21 @@ func (p *page) stalenessBars(f focus) []template.HTML {
 		return nil
 	}
 	return []template.HTML{embedded(chart.Staleness("How long old answers outlived a change", []chart.Panel{panel}))}
+}
+
+// associationBars draws when each name server and client got a new name.
+func (p *page) associationBars() []template.HTML {
+	panel := chart.Panel{Title: "Name servers and resolvers", Clock: ", on the DNS clock"}
+	for _, probe := range p.Outcome.Probes {
+		if probe.Value == nil || probe.Run.PosternProvider().Association == "" {
+			continue
+		}
+		delay := time.Duration(*probe.Value * float64(time.Millisecond))
+		note := staleness.Duration(delay).String()
+		panel.Windows = append(panel.Windows, chart.Window{Label: probe.Name, Note: note, Old: delay, New: delay, Renewed: true})
+	}
+	if len(panel.Windows) == 0 {
+		return nil
+	}
+	return []template.HTML{embedded(chart.Staleness("When the name of a new association resolved", []chart.Panel{panel}))}
 }

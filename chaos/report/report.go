@@ -59,9 +59,10 @@ var templateFiles embed.FS
 
 var pageTemplates = sync.OnceValue(func() *template.Template {
 	return template.Must(template.New("").Funcs(template.FuncMap{
-		"style":   func() template.CSS { return template.CSS(console.Style()) },
-		"class":   func(r verdict.Result) string { return cssClassOf(r.Status()) },
-		"columns": func() []string { return measure.Columns },
+		"style":       func() template.CSS { return template.CSS(console.Style()) },
+		"class":       func(r verdict.Result) string { return cssClassOf(r.Status()) },
+		"statusClass": cssClassOf,
+		"columns":     func() []string { return measure.Columns },
 		"short": func(d time.Duration) string {
 			if d < 10*time.Millisecond {
 				return d.Round(10 * time.Microsecond).String()

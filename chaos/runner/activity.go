@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/sched"
 )
 
@@ -155,6 +156,8 @@ func (r *execution) callProvider(ctx context.Context, phase Phase, a *experiment
 		return r.runHTTPProvider(ctx, p.HTTP)
 	case p.Postern.Recovery:
 		return r.measureRecovery(ctx, out)
+	case p.Postern.Association != "":
+		return r.measureAssociation(ctx, p.Postern.Association, out)
 	case p.Postern.IsMeasurement() && r.cfg.Observer != nil:
 		return r.measureProbe(ctx, phase, a, out)
 	default:
@@ -185,12 +188,25 @@ func (r *execution) runPosternProvider(ctx context.Context, p *experiment.Poster
 		out.targets = names
 		return map[string]any{"operation": p.Operation, "members": names}, err
 	}
-	injection, err := c.InjectFault(ctx, p.Fault, p.For)
+	inject := c.InjectFault
+	if p.IsPlacebo {
+		inject = r.injectPlacebo
+	}
+	injection, err := inject(ctx, p.Fault, p.For)
 	if err != nil {
 		return nil, err
 	}
 	out.Injection = injection
 	return map[string]any{"fault": injection.Fault.String()}, nil
+}
+
+// injectPlacebo records the start and the end of a fault without injecting it.
+func (r *execution) injectPlacebo(_ context.Context, f fault.Fault, lasts time.Duration) (*Injection, error) {
+	injection := &Injection{Fault: f, Began: r.cfg.Sched.Now()}
+	if lasts > 0 {
+		r.cfg.Sched.After(lasts, func() { injection.RecordEnd(injection.Began.Add(lasts), 0) })
+	}
+	return injection, nil
 }
 
 func trimTrailingNewlines(text string) string { return strings.TrimRight(text, "\r\n") }

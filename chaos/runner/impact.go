@@ -58,7 +58,7 @@ func (i Impact) Duration() time.Duration { return i.To.Sub(i.From) }
 // ImpactOf returns the impact of a step that has injected a fault, or has killed, paused or restarted a
 // process. ok is false for other steps, and while the experiment is running.
 func (j *Journal) ImpactOf(r *Run) (impact Impact, ok bool) {
-	if !r.disrupted || r.postern == nil || j.faultsClearedAt.IsZero() {
+	if !r.disrupted || r.postern == nil || r.postern.IsPlacebo || j.faultsClearedAt.IsZero() {
 		return Impact{}, false
 	}
 	return j.impactUntil(r, j.faultsClearedAt), true

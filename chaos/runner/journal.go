@@ -93,6 +93,8 @@ type Run struct {
 	ToleranceMet *bool    `json:"tolerance_met,omitempty"`
 	// Injection is the fault that the activity has injected, if any.
 	Injection *Injection `json:"injection,omitempty"`
+	// Uncertainty is how many seconds the result of an association probe may be off.
+	Uncertainty float64 `json:"uncertainty,omitempty"`
 	// MeasuredStep names the fault to which the output of a probe with a period belongs.
 	MeasuredStep string `json:"measured_step,omitempty"`
 	// MissedDuring is set if a probe has met its tolerance over the whole run, but not during a fault.

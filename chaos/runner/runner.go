@@ -53,6 +53,8 @@ type Config struct {
 	Measures *measure.Set
 	// HasLoad is true if the built-in load runs, without which staleness cannot be measured.
 	HasLoad bool
+	// Associate makes an association, and returns its delay at each name server and client. It is nil without load.
+	Associate func(context.Context) (map[string]measure.Arrival, error)
 	// WatchTraffic, if set, records the user's requests until stop is called. The runner calls it once the configuration
 	// is complete, so that requests which only prepare the experiment do not count.
 	WatchTraffic func(ctx context.Context) (stop func())
@@ -99,6 +101,7 @@ type execution struct {
 	currentSettings atomic.Pointer[experiment.Settings]
 	journal         *Journal
 	programs        map[string]*program
+	lastAssociation atomic.Pointer[association]
 
 	// mu guards the journal.
 	mu sync.Mutex

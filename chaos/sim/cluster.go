@@ -60,11 +60,15 @@ type member struct {
 	dns       *dnsProcess
 }
 
-func newCluster(w *world, nodes, edges, dns int) *cluster {
+func newCluster(w *world, layout experiment.Cluster, dns int) *cluster {
 	l := &cluster{world: w, network: newNetwork(w), byName: map[string]*member{}, activeFaults: map[int]*activeFault{}}
-	l.heartbeatTimeout = defaultHeartbeatTimeout
+	l.heartbeatTimeout = layout.ElectionTimeoutOrDefault()
+	l.maxStaleness = layout.MaxStaleness
 	l.network.countHits = l.countHits
-	add := func(m *member) {
+	add := func(m *member, i int) {
+		if len(layout.Zones) > 0 {
+			m.az = layout.Zones[i%len(layout.Zones)]
+		}
 		if m.disk != nil {
 			m.disk.countHit = l.diskHitCounter(m.name)
 		} else {
@@ -73,24 +77,24 @@ func newCluster(w *world, nodes, edges, dns int) *cluster {
 		l.members = append(l.members, m)
 		l.byName[m.name] = m
 	}
-	for i := range nodes {
+	for i := range layout.Nodes {
 		name := fmt.Sprintf("n%d", i+1)
 		l.nodes = append(l.nodes, name)
 		m := &member{name: name, role: fault.Node, disk: &disk{}}
 		m.disk.powerOff = func() { l.powerCycle(m) }
-		add(m)
+		add(m, i)
 	}
-	for i := range edges {
+	for i := range layout.Edges {
 		name := fmt.Sprintf("edge%d", i+1)
 		m := &member{name: name, role: fault.Edge, az: string(rune('a' + i%2)), dir: newDataDir()}
 		m.dir.powerOff = func() { l.powerCycle(m) }
-		add(m)
+		add(m, i)
 	}
 	for i := range dns {
 		name := fmt.Sprintf("dns%d", i+1)
 		m := &member{name: name, role: fault.DNSServer, dir: newDataDir()}
 		m.dir.powerOff = func() { l.powerCycle(m) }
-		add(m)
+		add(m, i)
 	}
 	l.clients = w.newProcess("clients")
 	l.clients.usesCalendar = true

@@ -17,8 +17,7 @@ import (
 
 // These limits mirror those of package cluster.
 const (
-	defaultHeartbeatTimeout = time.Second
-	readTimeout             = 5 * time.Second
+	readTimeout = 5 * time.Second
 	// minBackoff is the first pause after a failed heartbeat.
 	minBackoff      = 10 * time.Millisecond
 	maxTxnsPerEntry = 1024

@@ -108,10 +108,9 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 		cfg.Rate = DefaultRate
 	}
 	w := newWorld(cfg.Seed)
-	l := newCluster(w, layout.Nodes, layout.Edges, max(cfg.DNS, 1))
-	l.maxStaleness = layout.MaxStaleness
+	l := newCluster(w, layout, max(cfg.DNS, len(layout.Zones), 1))
 	defer l.shutdown()
-	observer := chaos.NewObserver()
+	observer := chaos.NewObserver(&layout)
 	rests := &restSchedule{cluster: l, checkers: observer.Checkers, resumed: make(chan struct{})}
 	l.recorder = &recorder{world: w, logs: cfg.Log}
 	l.recorder.Recorder = history.New(cfg.History, l.recorder.now, func(line history.Line) {

@@ -14,6 +14,7 @@ import (
 	"github.com/posternhq/postern/chaos/check"
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/leadership"
+	"github.com/posternhq/postern/chaos/series"
 	"github.com/posternhq/postern/chaos/staleness"
 	"github.com/posternhq/postern/internal/evidence"
 )
@@ -45,6 +46,8 @@ type SearchResult struct {
 	// LongestStop is the longest time for which writes stopped in any run, and LongestStopSeed is that run's seed.
 	LongestStop     leadership.Offset
 	LongestStopSeed uint64
+	// Series holds the figures of the first series.MaxRuns seeds.
+	Series series.Series
 	// Failed is sorted by seed.
 	Failed []Failure
 }
@@ -65,7 +68,7 @@ type Failure struct {
 func (s Search) Run(ctx context.Context) (SearchResult, error) {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	var found SearchResult
+	found := SearchResult{Series: series.Series{Values: []string{""}, Repeat: min(s.Seeds, series.MaxRuns), IsSimulated: true}}
 	for i := range found.Results {
 		found.Results[i] = map[check.Result]int{}
 	}
@@ -98,6 +101,11 @@ func (s Search) Run(ctx context.Context) (SearchResult, error) {
 				}
 				mu.Lock()
 				found.add(seed, result)
+				if seed-s.First < series.MaxRuns {
+					run := series.NewRun(result.Outcome, result.Summary)
+					run.Seed = seed
+					found.Series.Add(run)
+				}
 				if s.Progress != nil {
 					s.Progress(found)
 				}

@@ -65,7 +65,7 @@ func (runs checkRuns) covers(d disruption) bool {
 		d.To = d.From.Add(duration)
 	}
 	return slices.ContainsFunc(runs, func(r *runner.Run) bool {
-		if p := r.PosternProvider(); p != nil {
+		if p := r.PosternProvider(); p != nil && p.Association == "" {
 			// Probes of the provider "postern" evaluate everything that has been recorded so far, unless they name a period.
 			isInPeriod := p.Period == "" || p.Period == experiment.PeriodDuring && (p.Step == "" || p.Step == d.Name())
 			return isInPeriod && time.Time(r.End).After(d.From) && !r.IsPostponed()

@@ -55,6 +55,8 @@ func evidenceOf(e *experiment.Experiment, j *runner.Journal, findings []Finding,
 		}
 	}
 	switch {
+	case cfg.IsControl && exposed.Detail == "":
+		result.Exclude("The faults have the strength zero, so the run is only a control for the other runs of its series.")
 	case exposed.Status == evidence.Missing && exposed.Detail == "" && hasAction(e) && slices.ContainsFunc(findings, Finding.PreventsPass):
 		// No check has held because one has failed, and another requirement reports that.
 	case hasAction(e) || exposed.Detail != "":

@@ -179,7 +179,7 @@ func measuredUntil(probe *runner.Run) time.Time {
 // measuresLoad reports whether a probe returns a number about the requests of the load, such as a latency.
 func measuresLoad(probe *runner.Run) bool {
 	p := probe.PosternProvider()
-	return p != nil && p.Guarantee == 0 && p.Operation == "" && p.Fault.Kind == "" && !p.Recovery
+	return p != nil && p.Guarantee == 0 && p.Operation == "" && p.Fault.Kind == "" && !p.Recovery && p.Association == ""
 }
 
 // judgeFaultExposure judges whether the method has put a hypothesis to the test, given that all its checks succeeded.
@@ -211,13 +211,18 @@ func judgeFaultExposure(e *experiment.Experiment, j *runner.Journal) (result Res
 	if hasAction(e) && !slices.ContainsFunc(e.Hypothesis.Probes, func(a *experiment.Activity) bool { return !a.Dry }) {
 		return NotTested, "its probes are all dry"
 	}
-	if len(all) > 0 {
+	// An association is a change, so such a probe tests something without any fault.
+	if len(all) > 0 || !asksForFault(e) && slices.ContainsFunc(e.Hypothesis.Probes, makesAssociation) {
 		return Held, ""
 	}
 	if asksForFault(e) {
 		return NotExercised, "nothing was broken"
 	}
 	return judgeActionExposure(e, j)
+}
+
+func makesAssociation(a *experiment.Activity) bool {
+	return !a.Dry && a.Provider.Postern != nil && a.Provider.Postern.Association != ""
 }
 
 // judgeActionExposure is like judgeFaultExposure, for an experiment that has no faults of the provider "postern" in its
@@ -286,6 +291,8 @@ func markUntestedRun(e *experiment.Experiment, j *runner.Journal, found []Findin
 		run.Why = whyFaultsUnchecked(j)
 	case slices.ContainsFunc(j.Run, (*runner.Run).FailedToRun):
 		run.Why = "none of its faults could be injected"
+	case e.HasOnlyPlacebos():
+		run.Why = "its faults all have the strength zero"
 	case slices.ContainsFunc(e.Method, disrupts):
 		run.Why = "its faults are all dry"
 	default:

@@ -54,6 +54,8 @@ func describeMeasurement(r *runner.Run) string {
 	switch {
 	case p.Recovery:
 		return "the client recovered after " + value
+	case p.Association != "":
+		return fmt.Sprintf("resolved after %s (± %.1f s) on the DNS clock", value, r.Uncertainty)
 	case p.CallRecovery && r.IsLowerBound():
 		return fmt.Sprintf("%s had not recovered %s", requests, value)
 	case p.CallRecovery:

@@ -103,6 +103,8 @@ type Config struct {
 	// Drawn is true if the experiment's faults were chosen at random. Such a fault may be impossible to
 	// inject, because another fault has killed or paused its target, and it may hit nothing.
 	Drawn bool
+	// IsControl is true if the run breaks nothing on purpose, because a series compares other runs with it.
+	IsControl bool
 	// Cluster is copied to the outcome.
 	Cluster *experiment.Cluster
 	// Simulated is true if the run used virtual time.
@@ -196,7 +198,7 @@ func ComputeOutcome(e *experiment.Experiment, j *runner.Journal, guarantees []ch
 				"The continuous check ran only at the start of the method. Add pauses, or set frequency to fewer seconds.")
 		}
 	}
-	if complete && !slices.ContainsFunc(all, Finding.PreventsPass) {
+	if complete && !cfg.IsControl && !slices.ContainsFunc(all, Finding.PreventsPass) {
 		all = markUntestedRun(e, j, all)
 	}
 	addStaleEdgesAsCause(all, cfg.StaleEdges)

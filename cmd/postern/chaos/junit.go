@@ -58,3 +58,19 @@ func addDoubts(s *junit.Suite, result evidence.Result) {
 		s.Add(one)
 	}
 }
+
+// suiteOf returns a suite with a test case for each requirement.
+func suiteOf(title string, result evidence.Result) junit.Suite {
+	suite := junit.Suite{Name: title}
+	for _, requirement := range result.Requirements {
+		one := junit.Case{Name: requirement.Text, Class: "series"}
+		switch requirement.Status {
+		case evidence.Failed:
+			one.Failure = &junit.Message{Message: requirement.Detail}
+		case evidence.Missing:
+			one.Error = &junit.Message{Message: requirement.Detail}
+		}
+		suite.Add(one)
+	}
+	return suite
+}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/alecthomas/kong"
 
@@ -21,13 +22,16 @@ const dnsProfileFileFlag = "--dns-profile-file"
 
 // layout contains the flags that describe a temporary or simulated cluster.
 type layout struct {
-	Nodes          int      `default:"3" help:"Control-plane nodes of the temporary or simulated cluster. These flags override the cluster that an experiment states." placeholder:"N"`
-	Edges          int      `default:"2" help:"Edges of that cluster." placeholder:"N"`
-	DNSProfile     string   `name:"dns-profile" help:"How fast DNS changes propagate in that cluster: instant, fast, aws or hostile. By default they take 100 ms, and answers have a TTL of 2 s." placeholder:"NAME"`
-	DNSProfileFile string   `name:"dns-profile-file" help:"YAML file with a custom profile, instead of --dns-profile." placeholder:"FILE" type:"path"`
-	DNSSpeed       *float64 `name:"dns-speed" help:"Speed of that cluster's DNS clock: 60 runs a minute in a second. The default is 1." placeholder:"N"`
-	MaxStaleness   []string `help:"How long that cluster's edges serve without contact to the nodes: 30s for all edges, or edge2=30s for one. 0 means no bound." placeholder:"[EDGE=]DURATION"`
+	Nodes           int            `default:"3" help:"Control-plane nodes of the temporary or simulated cluster. These flags override the cluster that an experiment states." placeholder:"N"`
+	Edges           int            `default:"2" help:"Edges of that cluster." placeholder:"N"`
+	DNSProfile      string         `name:"dns-profile" help:"How fast DNS changes propagate in that cluster: instant, fast, aws or hostile. By default they take 100 ms, and answers have a TTL of 2 s." placeholder:"NAME"`
+	DNSProfileFile  string         `name:"dns-profile-file" help:"YAML file with a custom profile, instead of --dns-profile." placeholder:"FILE" type:"path"`
+	DNSSpeed        *float64       `name:"dns-speed" help:"Speed of that cluster's DNS clock: 60 runs a minute in a second. The default is 1." placeholder:"N"`
+	MaxStaleness    []string       `help:"How long that cluster's edges serve without contact to the nodes: 30s for all edges, or edge2=30s for one. 0 means no bound." placeholder:"[EDGE=]DURATION"`
+	ElectionTimeout *time.Duration `help:"How long that cluster's followers wait for a silent leader. The default is 1s." placeholder:"DURATION"`
 
+	// arguments holds the command line.
+	arguments []string
 	// typed lists the flags on the command line, which override a file even if they have their default values.
 	typed []string
 	// bounds is the parsed MaxStaleness, or nil.
@@ -38,6 +42,7 @@ type layout struct {
 
 // AfterApply is called by kong.
 func (l *layout) AfterApply(parsed *kong.Context) error {
+	l.arguments = parsed.Args
 	for _, step := range parsed.Path {
 		if step.Flag != nil && !step.Resolved {
 			l.typed = append(l.typed, step.Flag.Name)
@@ -55,6 +60,11 @@ func (l *layout) checkLayout() error {
 		return fmt.Errorf("--edges %d: must be 1 to %d", l.Edges, experiment.MaxEdges)
 	case l.DNSSpeed != nil && !(*l.DNSSpeed >= 1 && *l.DNSSpeed <= experiment.MaxDNSSpeed):
 		return fmt.Errorf("--dns-speed %g: must be 1 to %d", *l.DNSSpeed, experiment.MaxDNSSpeed)
+	}
+	if l.ElectionTimeout != nil {
+		if err := experiment.CheckElectionTimeout(*l.ElectionTimeout); err != nil {
+			return fmt.Errorf("--election-timeout %v: %w", *l.ElectionTimeout, err)
+		}
 	}
 	if err := l.readDNSProfile(); err != nil {
 		return err
@@ -103,6 +113,9 @@ func (l *layout) overrides() experiment.Cluster {
 	if l.DNSSpeed != nil {
 		c.DNSSpeed = *l.DNSSpeed
 	}
+	if l.ElectionTimeout != nil {
+		c.ElectionTimeout = experiment.Milliseconds(*l.ElectionTimeout)
+	}
 	return c
 }
 
@@ -150,6 +163,9 @@ func (l *layout) layoutFlags() (f flags) {
 	}
 	if l.bounds != nil {
 		f = append(f, "--max-staleness", strings.Join(l.MaxStaleness, ","))
+	}
+	if l.ElectionTimeout != nil {
+		f = append(f, "--election-timeout", l.ElectionTimeout.String())
 	}
 	return f
 }

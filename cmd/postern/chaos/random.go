@@ -57,6 +57,9 @@ func (c *randomCmd) Validate() error {
 			return fmt.Errorf("--kinds %s: a simulation cannot add or remove nodes; leave out --sim", kind)
 		}
 	}
+	if c.Seeds > 1 && (c.Out != "" || c.JUnit != "") {
+		return errors.New("--seeds: --out and --junit require a single seed; use them when you repeat a failing seed")
+	}
 	return errors.Join(c.onCluster.Validate(), c.check(&c.onCluster))
 }
 

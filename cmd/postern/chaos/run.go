@@ -4,17 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/posternhq/postern/chaos"
 	"github.com/posternhq/postern/chaos/experiment"
-	"github.com/posternhq/postern/chaos/sim"
 	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/deploy/processes"
@@ -36,14 +35,16 @@ type onCluster struct {
 	// drawn is true if the faults were chosen at random. The target of such a fault may already have been
 	// killed or paused by another fault.
 	drawn bool
+	// isControl is true for the runs of a series whose faults have no strength.
+	isControl bool
 	// actual describes the cluster of real processes, once the method cluster has returned.
 	actual experiment.Cluster
 }
 
 // Validate is called by kong.
 func (c *onCluster) Validate() error {
-	if rate := c.rate(0); rate < 0 || rate > 1000 {
-		return fmt.Errorf("--rate %g: must be 0 to 1000", rate)
+	if rate := c.rate(0); rate < 0 || rate > experiment.MaxRate {
+		return fmt.Errorf("--rate %g: must be 0 to %d", rate, experiment.MaxRate)
 	}
 	if err := c.checkLayout(); err != nil {
 		return err
@@ -86,8 +87,12 @@ func (c *onCluster) cluster(ctx context.Context, g *cli.Globals, e *experiment.E
 	}
 	dir = filepath.Join(own.Path, "cluster")
 	if g.Output != "json" {
-		cli.Fprintf(g.Stderr, "starting a cluster of %s, %s and a DNS server\n",
-			cli.Counted(c.actual.Nodes, "node"), cli.Counted(c.actual.Edges, "edge"))
+		dns := "a DNS server"
+		if len(c.actual.Zones) > 1 {
+			dns += " in each zone"
+		}
+		cli.Fprintf(g.Stderr, "starting a cluster of %s, %s and %s\n",
+			cli.Counted(c.actual.Nodes, "node"), cli.Counted(c.actual.Edges, "edge"), dns)
 	}
 	stop, err := chaos.StartTemporaryCluster(ctx, binary, dir, chaos.LayoutOf(c.actual), nil)
 	if err != nil {
@@ -101,8 +106,11 @@ type runCmd struct {
 	simulated
 	reading
 	strategies
+	repeated
 	cli.Client
-	File      string            `arg:"" help:"Experiment file in Chaos Toolkit's format (YAML or JSON), or the name of a built-in experiment (see postern chaos list)."`
+	File      string            `arg:"" optional:"" help:"Experiment file in Chaos Toolkit's format (YAML or JSON), or the name of a built-in experiment (see postern chaos list)."`
+	Fault     []string          `sep:"none" help:"Inject this fault instead of running a file. Further faults begin 3 s apart, and all end together." placeholder:"FAULT"`
+	For       time.Duration     `default:"5s" help:"How long the last --fault lasts." placeholder:"DURATION"`
 	Variables map[string]string `name:"var" help:"Value of a setting of the experiment. NAME:TYPE=VALUE sets its type: int, float, bool or json." placeholder:"NAME=VALUE"`
 }
 
@@ -115,6 +123,9 @@ built-in clients put the cluster under load, and their responses are checked aga
 Examples:
   postern chaos run leader-killed
   postern chaos run shop.yaml
+  postern chaos run --fault 'disk leader slow ${d}' --vary d=10ms,100ms,1s
+  postern chaos run --fault 'process leader pause' --vary election-timeout=300ms,1s --repeat 10 --sim
+  postern chaos run shop.yaml --repeat 10 --baseline last-week --max-worse 25%
   postern chaos run cut.yaml --sim --seeds 1000
   postern chaos run shop.yaml --dir ./lab --var url=http://127.0.0.1:9000 --junit results.xml
 
@@ -146,6 +157,16 @@ An experiment that cuts the leader off for 20 seconds:
 
 // Validate is called by kong.
 func (c *runCmd) Validate() error {
+	switch {
+	case c.File == "" && len(c.Fault) == 0:
+		return errors.New("name an experiment (see postern chaos list), or a fault with --fault")
+	case c.File != "" && len(c.Fault) > 0:
+		return errors.New("--fault replaces the experiment's file; if a fault has several words, put it in quotes")
+	case c.For < verdict.Brief:
+		return fmt.Errorf("--for %v: a fault must last for at least a second", c.For)
+	case c.MaxWorse != nil && c.Baseline == "":
+		return errors.New("--max-worse needs --baseline")
+	}
 	return errors.Join(c.onCluster.Validate(), c.check(&c.onCluster), c.valid())
 }
 
@@ -153,47 +174,29 @@ func (c *runCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err := c.begin(); err != nil {
 		return err
 	}
-	variables, err := variables(c.Variables)
+	if c.File != "" && slices.Contains(c.typed, "for") {
+		return cli.Usagef("--for needs --fault; in a file, each fault has its own duration")
+	}
+	if c.isSeries() {
+		return c.runSeries(ctx, g)
+	}
+	p, err := c.prepare(g)
 	if err != nil {
 		return err
 	}
-	e, text, err := c.parse(g, c.File, variables)
-	if err != nil {
-		return err
-	}
-	c.apply(&e.Runtime)
-	name := strings.TrimSuffix(filepath.Base(c.File), filepath.Ext(c.File))
-	c.again = strings.Fields(c.given())
-	if c.SkipControls {
-		c.again = append(c.again, "--skip-controls")
-	}
-	if len(c.Accept) > 0 {
-		c.again = append(c.again, "--accept", strings.Join(c.Accept, ","))
-	}
-	for _, setting := range slices.Sorted(maps.Keys(c.Variables)) {
-		c.again = append(c.again, "--var", setting+"="+c.Variables[setting])
-	}
-	command := "postern chaos run" + flags{c.File}.String() + c.again.String()
+	e := p.experiment
 	if c.Sim {
-		if err := sim.CheckSupported(e); err != nil {
-			return err
-		}
-		return c.simulate(ctx, g, c.simulated, drawn{
-			name: name, vars: variables, text: func(uint64) []byte { return text }, same: e,
-			again: func(seed uint64) string {
-				return fmt.Sprintf("%s%v --seed %d", command, c.simulationFlags(c.rate(sim.DefaultRate)), seed)
-			},
-		})
+		return p.simulate(ctx, g, c.simulated, p.simulation())
 	}
 	if e.Client != nil {
-		return c.runOnApplication(ctx, g, name, text, chaos.Config{Experiment: e, Variables: variables, Accept: c.Accept, Command: command})
+		cfg := chaos.Config{Experiment: e, Variables: p.variables, Accept: c.Accept, Command: p.command}
+		return p.runOnApplication(ctx, g, c.name(), p.text, cfg)
 	}
-	dir, end, err := c.cluster(ctx, g, e)
+	dir, end, err := p.cluster(ctx, g, e)
 	if err != nil {
 		return err
 	}
-	again := fmt.Sprintf("%s%v --seed %d --rate %g", command, c.layoutFlags(), c.Seed, c.rate(usualRate))
-	status, err := c.one(ctx, g, dir, name, e, text, variables, again)
+	status, err := p.one(ctx, g, dir, c.name(), e, p.text, p.variables, p.commandOnProcesses(c.Seed))
 	if err := errors.Join(err, end()); err != nil {
 		return errors.Join(err, c.begin())
 	}
@@ -223,34 +226,36 @@ func (c *onCluster) one(
 	if err != nil {
 		return evidence.Missing, err
 	}
-	if text, err = e.TextOn(c.actual, text); err != nil {
-		return evidence.Missing, err
-	}
-	shown := newLive(g)
-	defer shown.end()
-	if _, state, err := processes.Load(dir); err == nil {
-		shown.say("watch it, or stop it: http://%s/console/experiment", state.Addresses.API)
-	}
-	judging := func() { shown.say("checking the clients' responses against the guarantees") }
-	// Save the flags at the start, so that even a killed run can be repeated.
-	begun := func() error {
-		loadFlags := flags{"--seed", fmt.Sprint(c.Seed), "--rate", fmt.Sprint(c.rate(usualRate))}
-		return slices.Concat(c.again, c.layoutFlags(), loadFlags).keep(out, text)
-	}
-	result, err := chaos.Run(ctx, chaos.Config{
-		Experiment: e,
-		Variables:  variables,
-		Cluster:    dir,
-		Out:        out,
-		Rate:       c.rate(usualRate),
-		Seed:       c.Seed,
-		Judged:     verdict.Config{Drawn: c.drawn, Cluster: &c.actual},
-		Accept:     c.Accept,
-		Replay:     c.Dir == "", Command: again, Watch: shown.step, Begun: begun, Judging: judging, Now: shown.show,
-	})
-	shown.end()
+	result, err := c.runOnProcesses(ctx, g, text, chaos.Config{Experiment: e, Variables: variables, Cluster: dir, Out: out, Command: again})
 	if err != nil {
 		return evidence.Missing, err
 	}
 	return result.Outcome.Evidence.Status(), c.tell(g, e, result, out)
+}
+
+// runOnProcesses completes cfg with the flags, and runs its experiment, whose file has the given text.
+func (c *onCluster) runOnProcesses(ctx context.Context, g *cli.Globals, text []byte, cfg chaos.Config) (*chaos.Result, error) {
+	text, err := cfg.Experiment.TextOn(c.actual, text)
+	if err != nil {
+		return nil, err
+	}
+	shown := newLive(g)
+	defer shown.end()
+	if _, state, err := processes.Load(cfg.Cluster); err == nil {
+		shown.say("watch it, or stop it: http://%s/console/experiment", state.Addresses.API)
+	}
+	cfg.Rate = c.rate(usualRate)
+	cfg.Seed = c.Seed
+	cfg.Judged = verdict.Config{Drawn: c.drawn, IsControl: c.isControl, Cluster: &c.actual}
+	cfg.Accept = c.Accept
+	cfg.Replay = c.Dir == ""
+	cfg.Watch = shown.step
+	cfg.Now = shown.show
+	cfg.Judging = func() { shown.say("checking the clients' responses against the guarantees") }
+	// Save the flags at the start, so that even a killed run can be repeated.
+	cfg.Begun = func() error {
+		loadFlags := flags{"--seed", fmt.Sprint(c.Seed), "--rate", fmt.Sprint(cfg.Rate)}
+		return slices.Concat(c.again, c.layoutFlags(), loadFlags).keep(cfg.Out, text)
+	}
+	return chaos.Run(ctx, cfg)
 }

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/posternhq/postern/chaos"
 	"github.com/posternhq/postern/chaos/check"
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/sim"
@@ -30,15 +31,13 @@ type simulated struct {
 func (s *simulated) check(c *onCluster) error {
 	switch {
 	case !s.Sim && s.Seeds != 1:
-		return errors.New("--seeds needs --sim")
+		return errors.New("--seeds needs --sim; postern chaos run --repeat repeats a run on real processes")
 	case s.Sim && c.Dir != "" && os.Getenv(processes.DirVariable) == "":
 		// Reject only an explicit --dir. A directory from POSTERN_CLUSTER_DIR is meant for other commands,
 		// and is ignored.
 		return errors.New("--sim and --dir can't be used together: a simulation creates its own cluster")
 	case s.Seeds < 1 || s.Seeds > 1_000_000:
 		return fmt.Errorf("--seeds %d: must be 1 to 1000000", s.Seeds)
-	case s.Seeds > 1 && (c.Out != "" || c.JUnit != ""):
-		return errors.New("--seeds: --out and --junit require a single seed; use them when you repeat a failing seed")
 	case s.Sim && c.rate(sim.DefaultRate) == 0:
 		return errors.New("--rate 0: without load, a simulation proves nothing")
 	}
@@ -79,47 +78,62 @@ func (d drawn) parse(seed uint64) (*experiment.Experiment, error) {
 
 // simulate runs an experiment with one seed or many.
 func (c *onCluster) simulate(ctx context.Context, g *cli.Globals, s simulated, d drawn) error {
-	// Simulations allocate much but retain little, so collect garbage less often.
-	debug.SetGCPercent(400)
 	e, err := d.parse(c.Seed)
 	if err != nil {
 		return err
 	}
-	cluster, err := c.newCluster(e)
-	if err != nil {
-		return err
-	}
-	cfg := sim.Config{
-		Variables: d.vars,
-		Judged:    verdict.Config{Drawn: c.drawn},
-		Cluster:   cluster,
-		Rate:      c.rate(sim.DefaultRate),
-	}
 	if s.Seeds > 1 {
+		cfg, err := c.simulationConfig(d, e)
+		if err != nil {
+			return err
+		}
 		// A simulation raises no doubts.
 		cli.WarnOfUnusedAccepts(g, c.Accept, evidence.Result{})
 		return search(ctx, g, sim.Search{Config: cfg, First: c.Seed, Seeds: s.Seeds, Experiment: d.parse}, d.again)
-	}
-	text, err := e.TextOn(cluster, d.text(c.Seed))
-	if err != nil {
-		return err
 	}
 	out, err := folder(c.Out, d.name)
 	if err != nil {
 		return err
 	}
-	cfg.Experiment, cfg.Seed = e, c.Seed
-	result, err := sim.RunAndWriteResults(ctx, cfg, out, d.again(c.Seed))
-	if err == nil {
-		err = slices.Concat(c.again, c.simulationFlags(cfg.Rate), flags{"--seed", fmt.Sprint(c.Seed)}).keep(out, text)
-	}
+	result, err := c.simulateOnce(ctx, d, e, out)
 	if err != nil {
 		return err
 	}
-	if err := c.tell(g, e, &result.Result, out); err != nil {
+	if err := c.tell(g, e, result, out); err != nil {
 		return err
 	}
 	return cli.ExitCodeOf(result.Outcome.Evidence)
+}
+
+func (c *onCluster) simulationConfig(d drawn, e *experiment.Experiment) (sim.Config, error) {
+	// Simulations allocate much but retain little, so collect garbage less often.
+	debug.SetGCPercent(400)
+	cluster, err := c.newCluster(e)
+	return sim.Config{
+		Experiment: e,
+		Seed:       c.Seed,
+		Variables:  d.vars,
+		Judged:     verdict.Config{Drawn: c.drawn, IsControl: c.isControl},
+		Cluster:    cluster,
+		Rate:       c.rate(sim.DefaultRate),
+	}, err
+}
+
+// simulateOnce simulates the experiment of one seed, and writes the results into the new directory out.
+func (c *onCluster) simulateOnce(ctx context.Context, d drawn, e *experiment.Experiment, out string) (*chaos.Result, error) {
+	cfg, err := c.simulationConfig(d, e)
+	if err != nil {
+		return nil, err
+	}
+	text, err := e.TextOn(cfg.Cluster, d.text(c.Seed))
+	if err != nil {
+		return nil, err
+	}
+	result, err := sim.RunAndWriteResults(ctx, cfg, out, d.again(c.Seed))
+	if err != nil {
+		return nil, err
+	}
+	return &result.Result, slices.Concat(c.again, c.simulationFlags(cfg.Rate), flags{"--seed", fmt.Sprint(c.Seed)}).keep(out, text)
 }
 
 // progressEvery is how often a search prints its progress.
@@ -147,12 +161,15 @@ func search(ctx context.Context, g *cli.Globals, s sim.Search, again func(seed u
 	}
 	took := time.Since(began)
 	result := found.Evidence(s.Seeds)
+	figures := found.Series.Summarize("")
 	if g.Output == "json" {
 		summary := searched(found, result, took, again)
+		summary["figures"] = figures.Rows
 		summary["cluster"] = s.Config.Cluster
 		cli.JSON(g.Stdout, summary)
 		return cli.ExitCodeOf(result)
 	}
+	cli.Table(g.Stdout, figures.Table())
 	rows := [][]string{{"GUARANTEE", "HELD", "VIOLATED", "NOT EXERCISED", ""}}
 	for n, results := range found.Results[1:] {
 		if results[check.NotExercised] == found.Seeds {
@@ -166,9 +183,7 @@ func search(ctx context.Context, g *cli.Globals, s sim.Search, again func(seed u
 			check.Titles[n+1],
 		})
 	}
-	if len(rows) > 1 {
-		cli.Table(g.Stdout, rows)
-	}
+	printTableUnlessEmpty(g.Stdout, rows)
 	if found.LongestStop > 0 {
 		cli.Fprintf(g.Stdout, "\nWrites stopped for %v at most, with seed %d.\n", found.LongestStop, found.LongestStopSeed)
 	}

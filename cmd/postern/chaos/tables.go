@@ -21,7 +21,7 @@ func chooseTables(e *experiment.Experiment, result *chaos.Result) clusterTables 
 	disruptsCluster := false
 	for _, a := range e.Activities() {
 		switch p := a.Provider.Postern; {
-		case p == nil, p.Program != "", p.Fault.Kind == fault.Backend, p.Fault.IsOutage():
+		case p == nil, p.Program != "", p.Fault.Kind == fault.Backend, p.Fault.IsOutage(), p.Association != "":
 			aboutApplication = true
 		case p.Guarantee > 0:
 			asked.guarantees = true

@@ -1,0 +1,197 @@
+package series
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/posternhq/postern/chaos/estimate"
+	"github.com/posternhq/postern/internal/evidence"
+)
+
+// Change says how a figure differs from the baseline.
+type Change string
+
+// These are the possible changes.
+const (
+	Worse  Change = "worse"
+	Better Change = "better"
+	// Same means that the whole interval is within the figure's resolution.
+	Same       Change = "same"
+	CannotTell Change = "cannot tell"
+)
+
+// Difference compares one figure of one value with the baseline.
+type Difference struct {
+	Figure
+	Value    string  `json:"value"`
+	Baseline float64 `json:"baseline_median"`
+	Median   float64 `json:"median"`
+	// Interval is nil if the runs are too few.
+	Interval *estimate.Interval `json:"difference"`
+	Change   Change             `json:"change"`
+	// Limit is the largest increase that the gate allows, or nil.
+	Limit *float64 `json:"limit,omitempty"`
+	// isOpen is true if most new values are only lower bounds.
+	isOpen bool
+}
+
+// CheckBaseline returns an error if the series cannot be compared with a baseline.
+func (s *Series) CheckBaseline(baseline *Series) error {
+	switch {
+	case baseline.IsSimulated != s.IsSimulated:
+		return errors.New("simulated and real runs cannot be compared; use --sim for both or for neither")
+	case baseline.Varied == "":
+		return nil
+	case baseline.Varied != s.Varied:
+		return fmt.Errorf("the baseline varies %s, so add --vary %[1]s=…", baseline.Varied)
+	}
+	for _, value := range s.Values {
+		if !slices.Contains(baseline.Values, value) {
+			return fmt.Errorf("the baseline has no runs with %s", s.Label(value))
+		}
+	}
+	return nil
+}
+
+// SummarizeAgainst is like Summarize, and adds the differences from a baseline unless that is nil. The baseline then chooses the
+// main figure, so that a gate judges the same figure every time.
+func (s *Series) SummarizeAgainst(baseline *Series, main string, maxWorse *float64) *Summary {
+	if baseline == nil {
+		return s.Summarize(main)
+	}
+	if rows := baseline.Summarize("").Rows; main == "" && len(rows) > 0 {
+		main = rows[0].Name
+	}
+	summary := s.Summarize(main)
+	summary.compare(baseline, maxWorse)
+	return summary
+}
+
+// compare adds the differences from a baseline. If the baseline varies nothing, every value is compared with all its runs.
+//
+// If maxWorse is not nil, a figure may grow by that percentage, or by its resolution if that is more. The main figure and the
+// probes must be shown to stay within the limit. The other figures are many and often noisy, so they count only if they are
+// shown to exceed the limit.
+func (s *Summary) compare(baseline *Series, maxWorse *float64) {
+	var gate *evidence.Requirement
+	if maxWorse != nil {
+		gate = s.Evidence.Require("No figure is more than %g%% worse than in the baseline", *maxWorse)
+	}
+	for i, row := range s.Rows {
+		for _, value := range s.Values {
+			baselineValue := value
+			if baseline.Varied == "" {
+				baselineValue = ""
+			}
+			before, after := baseline.readings(baselineValue, row.Name), s.readings(value, row.Name)
+			isRequired := i == 0 || row.Prominence == asked
+			if len(before) == 0 || len(after) == 0 {
+				if gate != nil && isRequired {
+					gate.Miss("Cannot tell: %s is missing in the baseline or in the new runs.", s.subject(row.Name, value))
+				}
+				continue
+			}
+			hasFailures := slices.ContainsFunc(slices.Concat(before, after), func(r Reading) bool { return r.IsLatency && r.IsLowerBound })
+			if hasFailures && !isRequired {
+				// A failed request has no latency, and the figures of the errors cover it.
+				continue
+			}
+			d := differenceOf(row.Figure, value, before, after)
+			if gate != nil {
+				d.Limit = new(max(d.Baseline**maxWorse/100, d.Resolution))
+				s.checkLimit(gate, d, isRequired)
+			}
+			s.Differences = append(s.Differences, d)
+		}
+	}
+	if gate != nil {
+		s.Sentence += " " + gate.Detail
+	} else if len(s.Differences) > 0 {
+		worse := max(slices.IndexFunc(s.Differences, func(d Difference) bool { return d.Change == Worse }), 0)
+		s.Sentence += " " + s.describe(s.Differences[worse])
+	}
+}
+
+func differenceOf(f Figure, value string, before, after []Reading) Difference {
+	d := Difference{
+		Figure:   f,
+		Value:    value,
+		Baseline: estimate.Median(valuesOf(before)).Center,
+		Median:   estimate.Median(valuesOf(after)).Center,
+		Change:   CannotTell,
+	}
+	exact := slices.DeleteFunc(slices.Clone(after), func(r Reading) bool { return r.IsLowerBound })
+	d.isOpen = 2*len(exact) < len(after)
+	if min(len(before), len(after)) < estimate.MinRunsToCompare {
+		return d
+	}
+	i := estimate.Difference(valuesOf(before), valuesOf(after))
+	d.Interval = &i
+	switch {
+	case i.Low > 0 && i.Center > f.Resolution:
+		d.Change = Worse
+	case d.isOpen:
+	case i.High < 0 && i.Center < -f.Resolution:
+		d.Change = Better
+	case i.Low >= -f.Resolution && i.High <= f.Resolution:
+		d.Change = Same
+	}
+	return d
+}
+
+func (s *Summary) checkLimit(gate *evidence.Requirement, d Difference, isRequired bool) {
+	status := evidence.Missing
+	if d.Interval != nil {
+		status = d.Interval.AtMost(*d.Limit)
+	}
+	found := fmt.Sprintf("%s changed by %s, and the limit is +%s", s.subject(d.Name, d.Value), d.describeInterval(), d.Unit.Format(*d.Limit))
+	switch {
+	case status == evidence.Failed:
+		gate.Fail("Worse than the baseline: %s.", found)
+	case !isRequired:
+	case d.Interval == nil:
+		gate.Miss("%s", s.describe(d))
+	case d.isOpen:
+		gate.Miss("Cannot tell: %s is only a lower bound; choose another figure with --figure.", s.subject(d.Name, d.Value))
+	case status == evidence.Missing:
+		gate.Miss("Cannot tell: %s; raise --repeat on both sides.", found)
+	default:
+		gate.Observe("Within the limit: %s.", found)
+	}
+}
+
+func (s *Summary) subject(figure, value string) string {
+	if s.Varied == "" {
+		return fmt.Sprintf("%q", figure)
+	}
+	return fmt.Sprintf("%q at %s", figure, s.Label(value))
+}
+
+// describe returns a sentence about a difference.
+func (s *Summary) describe(d Difference) string {
+	if d.Interval == nil {
+		return fmt.Sprintf("Cannot tell: a comparison of %s needs %d runs on each side; raise --repeat.",
+			s.subject(d.Name, d.Value), estimate.MinRunsToCompare)
+	}
+	verdicts := map[Change]string{
+		Worse:      "Worse than the baseline",
+		Better:     "Better than the baseline",
+		Same:       "The same as the baseline",
+		CannotTell: "Cannot tell",
+	}
+	return fmt.Sprintf("%s: %s changed by %s.", verdicts[d.Change], s.subject(d.Name, d.Value), d.describeInterval())
+}
+
+func (d Difference) describeInterval() string {
+	if d.Interval == nil {
+		return "too few runs"
+	}
+	signed := func(value float64) string {
+		if value > 0 {
+			return "+" + d.Unit.Format(value)
+		}
+		return d.Unit.Format(value)
+	}
+	return fmt.Sprintf("%s (%s to %s)", signed(d.Interval.Center), signed(d.Interval.Low), signed(d.Interval.High))
+}

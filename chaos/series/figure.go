@@ -1,0 +1,186 @@
+package series
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/posternhq/postern/chaos/calls"
+	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/measure"
+	"github.com/posternhq/postern/chaos/staleness"
+	"github.com/posternhq/postern/chaos/verdict"
+)
+
+// Unit is the unit of a figure.
+type Unit string
+
+// These are the units.
+const (
+	Milliseconds Unit = "ms"
+	Percent      Unit = "%"
+	PerSecond    Unit = "/s"
+)
+
+// Format formats a value of the unit for people.
+func (u Unit) Format(value float64) string {
+	switch {
+	case value == 0:
+		return "0"
+	case value < 0:
+		return "-" + u.Format(-value)
+	case u == Milliseconds && value >= 10:
+		return staleness.Duration(value * float64(time.Millisecond)).String()
+	}
+	return measure.FormatNumber(value) + string(u)
+}
+
+// Prominence says how likely a figure is to be the one that the experiment is about.
+type Prominence int
+
+// These are the degrees of prominence.
+const (
+	detail Prominence = iota
+	ordinary
+	// failover is a recovery that has ended while its fault lasted. Any other recovery mostly repeats the fault's duration.
+	failover
+	// asked is the value of a probe.
+	asked
+)
+
+// Figure is something that every run measures. Higher values are worse.
+type Figure struct {
+	// Name is the name of a probe, or a name such as "writes p50 during".
+	Name       string     `json:"name"`
+	Unit       Unit       `json:"unit"`
+	Prominence Prominence `json:"prominence"`
+	// Resolution is the smallest difference that a run can tell from the effects of sampling.
+	Resolution float64 `json:"resolution"`
+	// IsLatency is true if a lower bound stands for a failed request.
+	IsLatency bool `json:"latency,omitempty"`
+}
+
+// Reading is the value of a figure in one run.
+type Reading struct {
+	Figure
+	Value        float64 `json:"value"`
+	IsLowerBound bool    `json:"lower_bound,omitempty"`
+}
+
+// These are the resolutions of latencies, in milliseconds. The slowest request depends most on the machine.
+const (
+	medianResolution  = 5
+	slowestResolution = 100
+)
+
+// writesStopped names the longest time in which no node acknowledged a write.
+const writesStopped = "writes stopped"
+
+func milliseconds[D ~int64](d D) float64 { return calls.Milliseconds(time.Duration(d)) }
+
+// readingList holds one reading for each figure.
+type readingList []Reading
+
+// add adds a reading. If several faults have a reading of the same figure, the worst one counts.
+func (l *readingList) add(f Figure, value float64, isLowerBound bool) {
+	r := Reading{Figure: f, Value: math.Round(1000*value) / 1000, IsLowerBound: isLowerBound}
+	switch i := slices.IndexFunc(*l, func(other Reading) bool { return other.Name == f.Name }); {
+	case i < 0:
+		*l = append(*l, r)
+	case value > (*l)[i].Value:
+		(*l)[i] = r
+	}
+}
+
+// readingsOf returns the figures of a run. It skips the faults that are only the background of another fault.
+func readingsOf(probes []verdict.Probe, summary measure.Summary) []Reading {
+	var l readingList
+	for _, probe := range probes {
+		if probe.Value == nil {
+			continue
+		}
+		f := Figure{Name: probe.Name, Unit: Milliseconds, Prominence: asked, Resolution: slowestResolution}
+		if p := probe.Run.PosternProvider(); p.IsErrorRate() {
+			f.Unit = Percent
+			f.Resolution = 1
+		} else if p.Quantile > 0 {
+			f.Resolution = medianResolution
+		}
+		l.add(f, *probe.Value, probe.Run.IsLowerBound())
+	}
+	for _, effect := range summary.Effects {
+		for _, service := range effect.Services {
+			if !effect.IsBackground {
+				l.addRecovery(effect, service)
+				l.addPeriod(service, experiment.PeriodDuring, ordinary)
+				l.addPeriod(service, experiment.PeriodAfter, detail)
+			}
+		}
+	}
+	if s := summary.Leadership; s.Writes > 0 {
+		isUnfinished := len(s.Stops) > 0 && s.Stops[len(s.Stops)-1].Unfinished
+		l.add(Figure{Name: writesStopped, Unit: Milliseconds, Resolution: milliseconds(s.Resolution)}, milliseconds(s.Longest), isUnfinished)
+	}
+	return l
+}
+
+func (l *readingList) addRecovery(effect measure.Effect, service measure.ServiceEffect) {
+	r := service.Recovery
+	if r.State == measure.RecoveryUnknown {
+		return
+	}
+	f := Figure{Name: service.Group + " recovery", Unit: Milliseconds, Resolution: max(milliseconds(r.Resolution), slowestResolution)}
+	isLowerBound := r.State == measure.NotRecovered
+	if r.State == measure.Recovered && effect.To != nil {
+		switch sinceEnd := time.Duration(effect.From + r.Time - *effect.To); {
+		case sinceEnd < -measure.StableTime/2:
+			f.Prominence = failover
+		case sinceEnd < measure.StableTime/2:
+			// The requests have recovered only because the fault has ended.
+			isLowerBound = true
+		}
+	}
+	l.add(f, milliseconds(r.Time), isLowerBound)
+}
+
+func (l *readingList) addPeriod(service measure.ServiceEffect, period experiment.Period, prominence Prominence) {
+	figure := func(name string, unit Unit, p Prominence, resolution float64) Figure {
+		return Figure{Name: service.Group + " " + name + " " + string(period), Unit: unit, Prominence: p, Resolution: resolution}
+	}
+	latency := func(name string, p Prominence, resolution float64) Figure {
+		f := figure(name, Milliseconds, p, resolution)
+		f.IsLatency = true
+		return f
+	}
+	f := service.Periods[period]
+	if f.ErrorPercent == nil {
+		return
+	}
+	l.add(figure("errors", Percent, prominence, max(200/float64(f.Requests), 1)), *f.ErrorPercent, false)
+	l.add(latency("p50", prominence, medianResolution), milliseconds(f.P50.Time), f.P50.IsFailure)
+	if f.Rate != nil && service.Group == calls.Own {
+		l.add(figure("rate", PerSecond, detail, 1), *f.Rate, false)
+	}
+	if period != experiment.PeriodDuring {
+		return
+	}
+	l.add(latency("max", detail, slowestResolution), milliseconds(f.Max.Time), f.Max.IsFailure)
+	if s := f.Staleness; s != nil {
+		l.add(figure("staleness", Milliseconds, prominence, milliseconds(s.Resolution)), milliseconds(s.Time), s.IsLowerBound)
+	}
+}
+
+// FigureNames returns the names of the figures that the runs of an experiment can have.
+func FigureNames(e *experiment.Experiment) (names []string) {
+	for _, a := range e.Activities() {
+		if p := a.Provider.Postern; p != nil && p.IsMeasurement() {
+			names = append(names, a.Name)
+		}
+	}
+	for _, service := range measure.Services {
+		for _, name := range []string{"recovery", "errors during", "errors after", "p50 during", "p50 after", "max during"} {
+			names = append(names, service.Group+" "+name)
+		}
+	}
+	return append(names, "edges staleness during", "dns staleness during", "own rate during", "own rate after", writesStopped)
+}

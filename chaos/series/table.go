@@ -1,0 +1,90 @@
+package series
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/posternhq/postern/internal/evidence"
+)
+
+// ShownRows returns the figures for people, without those that no run could tell from zero.
+func (s *Summary) ShownRows() (rows []Row) {
+	for i, row := range s.Rows {
+		isNoticeable := slices.ContainsFunc(row.Cells, func(c Cell) bool { return c.Max > row.Resolution || c.Max > 0 && row.Unit == Percent })
+		if i == 0 || row.Prominence == asked || row.Name == writesStopped || isNoticeable {
+			rows = append(rows, row)
+		}
+	}
+	return rows
+}
+
+// Table formats the figures for the terminal and the report, with a heading and a column for each value.
+func (s *Summary) Table() [][]string {
+	heading := []string{"median (min to max)"}
+	held := []string{"runs that held"}
+	for _, value := range s.Values {
+		heading = append(heading, s.Label(value))
+		passed, finished := s.count(value, evidence.Observed)
+		held = append(held, fmt.Sprintf("%d of %d", passed, finished))
+	}
+	table := [][]string{heading, held}
+	for _, row := range s.ShownRows() {
+		line := []string{row.Name}
+		for _, cell := range row.Cells {
+			line = append(line, row.Describe(cell))
+		}
+		table = append(table, line)
+	}
+	return table
+}
+
+// Describe formats the median and the range of a cell.
+func (r Row) Describe(c Cell) string {
+	format := func(value float64, isLowerBound bool) string {
+		switch {
+		case isLowerBound && r.IsLatency:
+			return "failed"
+		case isLowerBound:
+			return ">" + r.Unit.Format(value)
+		case c.Min == 0 && value < r.Resolution && r.Unit == Milliseconds:
+			return r.format(0)
+		}
+		return r.Unit.Format(value)
+	}
+	low, high := format(c.Min, c.LowerBounds == c.Runs), format(c.Max, c.LowerBounds > 0)
+	switch {
+	case c.Runs == 0:
+		return "too few"
+	case low == high:
+		return low
+	}
+	return fmt.Sprintf("%s (%s to %s)", format(c.Median, 2*c.LowerBounds >= c.Runs), low, high)
+}
+
+// format formats a value of the figure. A time of zero was too short to observe.
+func (f Figure) format(value float64) string {
+	if value == 0 && f.Unit == Milliseconds {
+		return "<" + f.Unit.Format(f.Resolution)
+	}
+	return f.Unit.Format(value)
+}
+
+// DifferenceTable formats the differences of the shown figures and of those that have changed. It is nil without a baseline.
+func (s *Summary) DifferenceTable() [][]string {
+	if len(s.Differences) == 0 {
+		return nil
+	}
+	shown := s.ShownRows()
+	table := [][]string{{"figure", "baseline", "now", "difference (95% interval)", "change"}}
+	for _, d := range s.Differences {
+		if d.Change != Better && !slices.ContainsFunc(shown, func(row Row) bool { return row.Name == d.Name }) {
+			continue
+		}
+		name := d.Name
+		if s.Varied != "" {
+			name += ", " + s.Label(d.Value)
+		}
+		table = append(table, []string{name, d.format(d.Baseline), d.format(d.Median), d.describeInterval(), string(d.Change)})
+	}
+	return table
+}

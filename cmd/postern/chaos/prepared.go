@@ -1,0 +1,141 @@
+package chaos
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/posternhq/postern/chaos"
+	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/sim"
+	"github.com/posternhq/postern/cmd/postern/cli"
+)
+
+// preparedRun is a valid experiment with its flags, which can be performed with any seed.
+type preparedRun struct {
+	runCmd
+	experiment *experiment.Experiment
+	text       []byte
+	variables  map[string]any
+	// command repeats the run, but lacks the flags of the cluster and the load.
+	command string
+}
+
+// name returns the name of the experiment, for its results directory.
+func (c *runCmd) name() string {
+	if c.File == "" {
+		return "fault"
+	}
+	return strings.TrimSuffix(filepath.Base(c.File), filepath.Ext(c.File))
+}
+
+// usedVariables returns the names of the variables to which the experiment refers.
+func (c *runCmd) usedVariables() ([]string, error) {
+	if c.File == "" {
+		return experiment.VariablesIn(chaos.ExperimentOfFaults(c.Fault, c.For, nil))
+	}
+	text, err := load(c.File)
+	if err != nil {
+		return nil, err
+	}
+	return experiment.VariablesIn(text)
+}
+
+// prepare reads and validates the experiment.
+func (c *runCmd) prepare(g *cli.Globals) (*preparedRun, error) {
+	values, err := variables(c.Variables)
+	if err != nil {
+		return nil, err
+	}
+	p := &preparedRun{runCmd: *c, variables: values}
+	source := flags{c.File}
+	if c.File != "" {
+		p.experiment, p.text, err = c.parse(g, c.File, values)
+	} else {
+		source, err = p.parseFaults()
+	}
+	if err != nil {
+		return nil, err
+	}
+	c.apply(&p.experiment.Runtime)
+	if p.Rate == nil {
+		p.Rate = p.experiment.Rate
+	}
+	p.again = c.repeatingFlags()
+	p.command = "postern chaos run" + source.String() + p.again.String()
+	if c.Sim {
+		return p, errors.Join(p.check(&p.onCluster), sim.CheckSupported(p.experiment))
+	}
+	return p, nil
+}
+
+// parseFaults creates the experiment of --fault, and returns the flags that describe it.
+func (p *preparedRun) parseFaults() (source flags, err error) {
+	p.text = chaos.ExperimentOfFaults(p.Fault, p.For, p.variables)
+	e, problems := experiment.Options{Variables: p.variables}.Parse(p.text)
+	if len(problems) > 0 {
+		return nil, cli.Usagef("--fault: %s", problems[0].Message)
+	}
+	p.experiment = e
+	for _, text := range p.Fault {
+		source = append(source, "--fault", text)
+	}
+	return append(source, "--for", p.For.String()), nil
+}
+
+// repeatingFlags returns the flags that change how the experiment is read and judged.
+func (c *runCmd) repeatingFlags() flags {
+	again := strings.Fields(c.given())
+	if c.SkipControls {
+		again = append(again, "--skip-controls")
+	}
+	if len(c.Accept) > 0 {
+		again = append(again, "--accept", strings.Join(c.Accept, ","))
+	}
+	for _, setting := range slices.Sorted(maps.Keys(c.Variables)) {
+		again = append(again, "--var", setting+"="+c.Variables[setting])
+	}
+	return again
+}
+
+// simulation describes the experiment for the simulator.
+func (p *preparedRun) simulation() drawn {
+	return drawn{
+		name: p.name(),
+		vars: p.variables,
+		text: func(uint64) []byte { return p.text },
+		same: p.experiment,
+		again: func(seed uint64) string {
+			return fmt.Sprintf("%s%v --seed %d", p.command, p.simulationFlags(p.rate(sim.DefaultRate)), seed)
+		},
+	}
+}
+
+// perform runs the experiment once, and writes the results into the new directory out. It may be called concurrently.
+func (p *preparedRun) perform(ctx context.Context, g *cli.Globals, seed uint64, out string) (*chaos.Result, error) {
+	c := p.onCluster
+	c.Seed = seed
+	if p.Sim {
+		return c.simulateOnce(ctx, p.simulation(), p.experiment, out)
+	}
+	dir, end, err := c.cluster(ctx, g, p.experiment)
+	if err != nil {
+		return nil, err
+	}
+	result, err := c.runOnProcesses(ctx, g, p.text, chaos.Config{
+		Experiment: p.experiment,
+		Variables:  p.variables,
+		Cluster:    dir,
+		Out:        out,
+		Command:    p.commandOnProcesses(seed),
+	})
+	return result, errors.Join(err, end())
+}
+
+func (p *preparedRun) commandOnProcesses(seed uint64) string {
+	return fmt.Sprintf("%s%v --seed %d --rate %g", p.command, p.layoutFlags(), seed, p.rate(usualRate))
+}

@@ -1,0 +1,195 @@
+package chaos
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"path"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/posternhq/postern/chaos"
+	"github.com/posternhq/postern/chaos/report"
+	"github.com/posternhq/postern/chaos/series"
+	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/internal/junit"
+)
+
+// runSeries runs the experiment repeatedly for each value, and summarizes the runs.
+func (c *runCmd) runSeries(ctx context.Context, g *cli.Globals) error {
+	s, err := c.newSeries()
+	if err != nil {
+		return cli.Usagef("%w", err)
+	}
+	variants, err := c.prepareVariants(ctx, g, s)
+	if err != nil {
+		return err
+	}
+	first := variants[0]
+	s.Title = first.experiment.Title
+	if names := series.FigureNames(first.experiment); c.Figure != "" && !slices.Contains(names, c.Figure) {
+		return cli.Usagef("--figure %q: must be one of: %s", c.Figure, strings.Join(names, ", "))
+	}
+	baseline, err := c.loadBaseline(s)
+	if err != nil {
+		return cli.Usagef("--baseline: %w", err)
+	}
+	out, err := folder(c.Out, c.name())
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(os.MkdirAll(filepath.Join(out, runsDirectory), 0o700), chaos.SaveExperiment(out, first.text)); err != nil {
+		return err
+	}
+	c.execute(ctx, g, s, variants, out)
+	summary := s.SummarizeAgainst(baseline, c.Figure, (*float64)(c.MaxWorse))
+	if err := c.writeSeries(summary, out); err != nil {
+		return err
+	}
+	page := filepath.Join(out, chaos.ReportFile)
+	if g.Output == "json" {
+		cli.JSON(g.Stdout, struct {
+			*series.Summary
+			Report string `json:"report"`
+		}{summary, page})
+	} else {
+		cli.Fprintln(g.Stdout, summary.Sentence)
+		printSeries(g.Stdout, summary)
+		cli.Fprintf(g.Stdout, "\nreport: %s\n", page)
+	}
+	return cli.ExitCodeOf(summary.Evidence)
+}
+
+// runsDirectory holds the results of the single runs.
+const runsDirectory = "runs"
+
+// prepareVariants validates every value before the first run.
+func (c *runCmd) prepareVariants(ctx context.Context, g *cli.Globals, s *series.Series) (variants []*preparedRun, err error) {
+	for _, value := range s.Values {
+		variant, err := c.prepareVariant(g, s.Varied, value)
+		if err == nil {
+			err = variant.checkCluster(ctx)
+		}
+		if err != nil && s.Varied != "" {
+			return nil, cli.Usagef("--vary %s: %w", s.Label(value), err)
+		}
+		if err != nil {
+			return nil, err
+		}
+		variant.isControl = len(s.Values) > 1 && variant.experiment.HasOnlyPlacebos()
+		variants = append(variants, variant)
+		// Print the file's ignored parts only once.
+		g = withoutProgress(g)
+	}
+	return variants, nil
+}
+
+// checkCluster returns an error if the experiment cannot be repeated on its cluster.
+func (p *preparedRun) checkCluster(ctx context.Context) error {
+	if p.experiment.Client != nil {
+		return errors.New("an experiment with a client cannot be part of a series; run it once for each value, with --var")
+	}
+	if p.Dir != "" && !p.Sim {
+		_, err := p.runningCluster(ctx, p.experiment)
+		return err
+	}
+	cluster, err := p.newCluster(p.experiment)
+	return errors.Join(err, p.experiment.CheckTargets(cluster))
+}
+
+// withoutProgress returns globals under which a run prints only errors.
+func withoutProgress(g *cli.Globals) *cli.Globals {
+	quiet := *g
+	quiet.Output = "json"
+	return &quiet
+}
+
+// loadBaseline returns the series of --baseline, or nil.
+func (c *runCmd) loadBaseline(s *series.Series) (baseline *series.Series, err error) {
+	if c.Baseline != "" {
+		baseline, err = series.Load(c.Baseline)
+	}
+	if baseline != nil {
+		err = s.CheckBaseline(baseline)
+	}
+	return baseline, err
+}
+
+// execute performs the runs, and shows their progress. Real runs would disturb each other, so only simulations run in parallel.
+func (c *runCmd) execute(ctx context.Context, g *cli.Globals, s *series.Series, variants []*preparedRun, out string) {
+	shown := newLive(g)
+	defer shown.end()
+	shown.say("starting %s; Ctrl-C stops, and keeps the finished runs", cli.Counted(s.Planned(), "run"))
+	plan := series.Plan{FirstSeed: c.Seed, Parallel: 1}
+	if c.Sim {
+		plan.Parallel = runtime.GOMAXPROCS(0)
+	}
+	plan.Perform = func(ctx context.Context, value int, seed uint64) (series.Run, error) {
+		dir := path.Join(runsDirectory, fmt.Sprintf("value-%d-seed-%d", value+1, seed))
+		result, err := variants[value].perform(ctx, withoutProgress(g), seed, filepath.Join(out, dir))
+		if ctx.Err() != nil {
+			err = errors.Join(ctx.Err(), os.RemoveAll(filepath.Join(out, dir)))
+		}
+		if err != nil {
+			return series.Run{}, err
+		}
+		run := series.NewRun(result.Outcome, result.Summary)
+		run.Report = path.Join(dir, chaos.ReportFile)
+		return run, nil
+	}
+	plan.Progress = func(run series.Run, finished int, left time.Duration) {
+		progress := fmt.Sprintf("%d of %d runs, about %v left", finished, s.Planned(), left.Round(time.Second))
+		if c.Sim && finished > 1 {
+			shown.status(cli.Bar(finished, s.Planned(), 20) + " " + progress)
+		} else {
+			shown.say("%s: %s (%s)", s.NameOf(run), run.Result(), progress)
+		}
+	}
+	s.Execute(ctx, plan)
+}
+
+func (c *runCmd) writeSeries(summary *series.Summary, out string) error {
+	var page bytes.Buffer
+	err := errors.Join(summary.Write(out), report.WriteSeries(&page, summary, "postern"+flags(c.arguments).String()))
+	if c.JUnit != "" {
+		err = errors.Join(err, junit.Write(c.JUnit, suiteOf(summary.Title, summary.Evidence)))
+	}
+	return errors.Join(err, os.WriteFile(filepath.Join(out, chaos.ReportFile), page.Bytes(), 0o600))
+}
+
+const (
+	// valuesPerTable is the number of values that fit beside each other in a terminal.
+	valuesPerTable = 5
+	barWidth       = 40
+)
+
+// printSeries prints the differences from the baseline, the main figure as bars, and the table of all figures.
+func printSeries(w io.Writer, s *series.Summary) {
+	printTableUnlessEmpty(w, s.DifferenceTable())
+	if len(s.Values) > 1 && len(s.Rows) > 0 {
+		main := s.Rows[0]
+		highest := math.SmallestNonzeroFloat64
+		for _, cell := range main.Cells {
+			highest = max(highest, cell.Median)
+		}
+		bars := [][]string{{s.Varied, main.Name, ""}}
+		for _, cell := range main.Cells {
+			bars = append(bars, []string{cell.Value, main.Describe(cell), strings.Repeat("█", int(math.Ceil(barWidth*cell.Median/highest)))})
+		}
+		printTableUnlessEmpty(w, bars)
+	}
+	for first := 1; first <= len(s.Values); first += valuesPerTable {
+		var rows [][]string
+		for _, row := range s.Table() {
+			rows = append(rows, slices.Concat(row[:1], row[first:min(first+valuesPerTable, len(row))]))
+		}
+		printTableUnlessEmpty(w, rows)
+	}
+}
