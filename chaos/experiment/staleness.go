@@ -1,11 +1,11 @@
 package experiment
 
 import (
-	"regexp"
 	"strconv"
 	"strings"
 
 	"github.com/posternhq/postern/internal/file/document"
+	"github.com/posternhq/postern/internal/pattern"
 )
 
 // Staleness is a probe that measures how long old answers have outlived the load's writes so far.
@@ -43,10 +43,10 @@ func (p *parser) parseStalenessProbe(v *document.Value) *Staleness {
 	return &Staleness{Of: of, Quantile: fraction}
 }
 
-var dnsPlacePattern = regexp.MustCompile(`^(dns[0-9]+-)?(ns[1-4]|resolver)$`)
+var dnsPlacePattern = pattern.Lazy(`^(dns[0-9]+-)?(ns[1-4]|resolver)$`)
 
 // isDNSPlace reports whether a target names a name server or a public resolver, such as ns2 or dns1-resolver.
-func isDNSPlace(target string) bool { return dnsPlacePattern.MatchString(target) }
+func isDNSPlace(target string) bool { return dnsPlacePattern().MatchString(target) }
 
 // parsePercentile converts a percentile, such as p99 or max, to a fraction.
 func parsePercentile(percentile string) (fraction float64, ok bool) {

@@ -37,7 +37,8 @@ type Run struct {
 	Seed   uint64          `json:"seed"`
 	Status evidence.Status `json:"status"`
 	// Why explains a run that has not passed.
-	Why string `json:"why,omitempty"`
+	Why      string   `json:"why,omitempty"`
+	Warnings []string `json:"warnings,omitempty"`
 	// Report is the path of the run's report, relative to the directory of the series.
 	Report  string    `json:"report,omitempty"`
 	Figures []Reading `json:"figures"`
@@ -45,7 +46,7 @@ type Run struct {
 
 // NewRun returns the result of a run, without its value, its seed and its report.
 func NewRun(outcome verdict.Outcome, summary measure.Summary) Run {
-	run := Run{Status: outcome.Evidence.Status(), Figures: readingsOf(outcome.Probes, summary)}
+	run := Run{Status: outcome.Evidence.Status(), Warnings: outcome.Warnings, Figures: readingsOf(outcome.Probes, summary)}
 	if run.Status != evidence.Observed {
 		run.Why = outcome.Sentence
 	}

@@ -15,6 +15,8 @@ type Summary struct {
 	*Series
 	// Sentence says whether the runs passed, and at which value they began to fail.
 	Sentence string `json:"sentence"`
+	// Warning summarizes the warnings of the runs, such as a busy machine.
+	Warning string `json:"warning,omitempty"`
 	// FirstFailure is the first value at which a run has failed, or nil.
 	FirstFailure *string `json:"first_failure"`
 	// Rows begins with the main figure, which the chart shows.
@@ -55,6 +57,10 @@ func (s *Series) Summarize(main string) *Summary {
 		main = cmp.Or(main, slices.MaxFunc(summary.Rows, compareInterest).Name)
 	}
 	summary.judgeRuns()
+	if warned := slices.DeleteFunc(slices.Clone(s.Runs), func(run Run) bool { return len(run.Warnings) == 0 }); len(warned) > 0 {
+		summary.Warning = fmt.Sprintf("%s had a warning. With %s: %s",
+			wording.Counted(len(warned), "run"), s.NameOf(warned[0]), warned[0].Warnings[0])
+	}
 	if i := slices.IndexFunc(summary.Rows, func(row Row) bool { return row.Name == main }); i >= 0 {
 		summary.Rows = slices.Concat(summary.Rows[i:i+1], summary.Rows[:i], summary.Rows[i+1:])
 	} else if main != "" {

@@ -61,6 +61,9 @@ func (c *runCmd) runSeries(ctx context.Context, g *cli.Globals) error {
 		}{summary, page})
 	} else {
 		cli.Fprintln(g.Stdout, summary.Sentence)
+		if summary.Warning != "" {
+			cli.Fprintln(g.Stdout, summary.Warning)
+		}
 		printSeries(g.Stdout, summary)
 		cli.Fprintf(g.Stdout, "\nreport: %s\n", page)
 	}
