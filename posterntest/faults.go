@@ -24,7 +24,7 @@ type backendFaults struct {
 //	backend HOST:PORT   slow TIME [first N] | refuse [first N] | cut SIZE [first N]
 //	dns NAME            down | servfail | lag TIME | lost | reorder
 //	endpoints WHERE     late TIME
-//	zone ZONE           down
+//	zone ZONE           down [PERCENT] | slow TIME [JITTER] [PERCENT]
 //
 // The other outages work too: region, endpoint, target, function, peering and attachment.
 // HOST:PORT is the address in an integration's URI. Each edge counts the first N requests separately.

@@ -40,6 +40,8 @@ type client struct {
 	socket string
 	// via is the flow through a network load balancer that has handed the connection over, or nil.
 	via *flow
+	// link is nil unless the client is a VPC link.
+	link *linkConn
 }
 
 // negotiatedProtocol returns the protocol that TLS has negotiated with the client, or an empty string.
@@ -83,7 +85,12 @@ func (s *Server) serve(ctx context.Context, conn *clientConn, socket string) {
 	}
 	admitted := flow{conn: conn, socket: socket, peer: peer, entrance: e, source: source}
 	defer s.track(&admitted)()
-	s.serveListener(ctx, e, admitted, client{Conn: conn, source: netip.AddrPortFrom(source, peer.Port()), socket: socket})
+	c := client{Conn: conn, source: netip.AddrPortFrom(source, peer.Port()), socket: socket}
+	if s.current.Load().table.IsVPCLink(e.Entrance, source) {
+		c.link = newLinkConn(conn)
+		c.Conn = c.link
+	}
+	s.serveListener(ctx, e, admitted, c)
 }
 
 // serveListener speaks the protocol of a listener with an admitted client.
@@ -196,7 +203,7 @@ func (s *Server) serveTCP(ctx context.Context, f flow, c client) error {
 		}
 		upstream = secured
 	}
-	draw := func() outage.Effect { return s.drawForFlow(&f) }
+	draw := func(inHandshake bool) outage.Effect { return s.drawForFlow(&f, c.link, inHandshake) }
 	recorded := s.recordFlow(&f, &degradedConn{Conn: upstream, ctx: ctx, client: c.Conn, draw: draw})
 	defer recorded.finishRequest(false)
 	idle := &idleConn{Conn: recorded}

@@ -99,18 +99,37 @@ func (s *Server) holdIfCut(c *clientConn) {
 }
 
 // degradations returns the outages that affect a client's requests on their way through an entrance and along a path.
-func (c *configuration) degradations(e *entrance, client netip.Addr, path *edgev1.Path) outage.List {
+// met lists the degraded zones that the requests have met by the end of the path.
+func (c *configuration) degradations(e *entrance, client netip.Addr, link *linkConn, path *edgev1.Path) (all outage.List, met []string) {
 	if len(c.table.Outages()) == 0 {
-		return nil
+		return nil, nil
 	}
-	all := path.GetDegradations()
 	// A degraded load balancer is the target of another one, which has applied the degradation already.
 	for _, o := range c.table.OutagesToEntrance(client, e.Entrance) {
-		if o.GetLink() != "" {
-			all = append(slices.Clip(all), o)
+		if o.GetLink() != "" || outage.DegradesZone(o) {
+			all = append(all, o)
 		}
 	}
-	return all
+	all = append(all, outage.List(path.GetDegradations()).AfterZones(all.DegradedZones())...)
+	met = slices.Concat(link.metZones(), c.table.ZonesMetBeforeEntrance(client, e.Entrance))
+	return all.AfterZones(met), append(met, all.DegradedZones()...)
+}
+
+// degradationsOfFlow is like degradations, for the current way of a flow.
+func (c *configuration) degradationsOfFlow(f *flow, link *linkConn) (all outage.List, met []string) {
+	e := c.entrances[f.socket]
+	if len(c.table.Outages()) == 0 || e == nil {
+		return nil, nil
+	}
+	return c.degradations(e, f.source, link, c.currentPath(e, f))
+}
+
+// degradationsOnArrival is like degradations, for the way of a request up to an application load balancer.
+func (c *configuration) degradationsOnArrival(r *request) (all outage.List, met []string) {
+	if r.client.via != nil {
+		return c.degradationsOfFlow(r.client.via, r.client.link)
+	}
+	return c.degradations(r.entrance, r.client.source.Addr(), r.client.link, nil)
 }
 
 // sufferOnArrival applies the outages that a request meets before it reaches an application load balancer. It reports
@@ -120,12 +139,8 @@ func (s *Server) sufferOnArrival(w http.ResponseWriter, r *request) bool {
 	if len(c.table.Outages()) == 0 {
 		return true
 	}
-	var effect outage.Effect
-	if r.client.via != nil {
-		effect = s.drawForFlow(r.client.via)
-	} else {
-		effect = c.degradations(r.entrance, r.client.source.Addr(), nil).Draw(s.cfg.OutageHit)
-	}
+	outages, _ := c.degradationsOnArrival(r)
+	effect := outages.Draw(s.cfg.OutageHit)
 	ctx, cancel := context.WithTimeout(r.Context(), effect.Delay+outage.Silence)
 	defer cancel()
 	if !effect.Wait(ctx) {
@@ -148,7 +163,8 @@ func (s *Server) sufferDegradations(w http.ResponseWriter, r *request, outages o
 	if len(outages) == 0 {
 		return true
 	}
-	effect := outages.Draw(s.cfg.OutageHit)
+	_, met := s.current.Load().degradationsOnArrival(r)
+	effect := outages.AfterZones(met).Draw(s.cfg.OutageHit)
 	ctx, cancel := context.WithTimeout(r.Context(), r.balancer.idleTimeout())
 	defer cancel()
 	switch {
@@ -243,7 +259,7 @@ type degradedConn struct {
 	ctx    context.Context
 	client io.Writer
 	// draw decides what happens to the next request.
-	draw func() outage.Effect
+	draw func(inHandshake bool) outage.Effect
 	// inRequest is set from the start of a request until the target responds.
 	inRequest atomic.Bool
 	// dropping is set once a request was dropped. Later bytes would be out of order, so they are dropped too.
@@ -271,7 +287,8 @@ func (c *degradedConn) Write(p []byte) (int, error) {
 		c.encrypted = bytes.HasPrefix(p, []byte{tlsHandshakeRecord})
 	}
 	if !c.dropping && !c.inRequest.Swap(true) {
-		switch effect := c.draw(); {
+		inHandshake := c.encrypted && bytes.HasPrefix(p, []byte{tlsHandshakeRecord})
+		switch effect := c.draw(inHandshake); {
 		case effect.Dropped:
 			c.dropping = true
 		case !effect.Wait(c.ctx):
@@ -308,13 +325,13 @@ func (c *degradedConn) CloseWrite() error { return closeWrite(c.Conn) }
 func (c *degradedConn) NetConn() net.Conn { return c.Conn }
 
 // drawForFlow decides what the current outages do to the next request on a flow.
-func (s *Server) drawForFlow(f *flow) outage.Effect {
-	c := s.current.Load()
-	e := c.entrances[f.socket]
-	if len(c.table.Outages()) == 0 || e == nil {
-		return outage.Effect{}
+func (s *Server) drawForFlow(f *flow, link *linkConn, inHandshake bool) outage.Effect {
+	outages, zones := s.current.Load().degradationsOfFlow(f, link)
+	if inHandshake {
+		// The request that follows the handshake meets the zones.
+		outages = outages.AfterZones(zones)
 	}
-	return c.degradations(e, f.source, c.currentPath(e, f)).Draw(s.cfg.OutageHit)
+	return outages.Draw(s.cfg.OutageHit)
 }
 
 // isDown reports whether a total outage lies on the way of a flow.

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 
 	"github.com/posternhq/postern/internal/outage"
+	"github.com/posternhq/postern/internal/vpc/topology"
 	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
 )
 
@@ -47,8 +48,22 @@ func (t *Table) OutagesToEntrance(source netip.Addr, e *Entrance) outage.List {
 	return t.OutagesOnPath(source, e.vpc, e.address)
 }
 
-// OutagesOnWayOut returns the total outages that keep a peer on this host from a public address, if the peer is in a VPC.
-// An invalid address stands for the public listener.
+// ZonesMetAtSource returns the degraded zones among OutagesOnPath that the client has applied, as a load balancer does.
+func (t *Table) ZonesMetAtSource(source netip.Addr, vpc string, to netip.Addr) []string {
+	end, ok := t.network.end(vpc, to)
+	if !ok {
+		return nil
+	}
+	return t.network.ZonesMetAtSource(t.network.Locate(end, source.Unmap()), end)
+}
+
+// ZonesMetBeforeEntrance is like ZonesMetAtSource, for the client of a load balancer.
+func (t *Table) ZonesMetBeforeEntrance(source netip.Addr, e *Entrance) []string {
+	return t.ZonesMetAtSource(source, e.vpc, e.address)
+}
+
+// OutagesOnWayOut returns the total outages and degraded zones between a peer on this host and a public address, if the
+// peer is in a VPC. An invalid address stands for the public listener.
 func (t *Table) OutagesOnWayOut(peer, to netip.Addr) outage.List {
 	if len(t.Outages()) == 0 {
 		return nil
@@ -57,11 +72,12 @@ func (t *Table) OutagesOnWayOut(peer, to netip.Addr) outage.List {
 	if !found {
 		return nil
 	}
-	return t.network.OutagesOnWayOut(from, to)
+	applies := func(o *outagev1.Outage) bool { return outage.IsTotal(o) || outage.DegradesZone(o) }
+	return t.network.OutagesBetween(from, topology.End{Address: to}).Where(applies)
 }
 
 // IsCutOff reports whether a total outage lies between a peer on this host and a load balancer. source is the peer's
 // address as the load balancer sees it.
 func (t *Table) IsCutOff(peer, source netip.Addr, e *Entrance) bool {
-	return t.OutagesToEntrance(source, e).Total() != nil || e.public.IsValid() && len(t.OutagesOnWayOut(peer, e.public)) > 0
+	return t.OutagesToEntrance(source, e).Total() != nil || e.public.IsValid() && t.OutagesOnWayOut(peer, e.public).Total() != nil
 }

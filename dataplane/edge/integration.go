@@ -192,6 +192,7 @@ func (e *Edge) buildIntegrationCall(q *request, r *http.Request) verdict {
 	if id := q.method.Integration.Link; id != "" {
 		var err error
 		q.outgoing.EdgePort = e.cfg.Port
+		q.outgoing.MetZones = q.metZones()
 		if q.outgoing.Balancer, err = q.snapshot.Balancer(q.api.Account, q.api.Region, id, q.method.Integration.Target); err != nil {
 			q.reason = err.Error()
 			if e.cfg.Headers {

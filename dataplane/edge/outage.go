@@ -19,7 +19,16 @@ type outageFinder func(q *request, t *compile.Table) outage.List
 // pathOutages returns the outages between the client and the endpoint or the public listener. A total outage also keeps
 // new connections from being admitted, but a request on an open connection meets it here.
 func pathOutages(q *request, t *compile.Table) outage.List {
-	return listen.OutagesOf(t, q.arrival)
+	outages := listen.OutagesOf(t, q.arrival)
+	if len(outages) == 0 || !q.arrival.Private() {
+		return outages
+	}
+	return outages.AfterZones(t.ZonesMetAtSource(q.arrival.Source, q.arrival.VPC, q.arrival.Interface))
+}
+
+// metZones returns the degraded zones that the request has met on its way to the API.
+func (q *request) metZones() []string {
+	return listen.OutagesOf(q.snapshot.Table, q.arrival).DegradedZones()
 }
 
 // regionOutages returns the outage of the API's region. The public APIs of all regions share a listener.

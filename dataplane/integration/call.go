@@ -67,6 +67,8 @@ type Call struct {
 	Balancer loadbalancer.Destination
 	// EdgePort is the port on which edges serve simulated load balancers.
 	EdgePort uint16
+	// MetZones lists the degraded zones that the request has met, which must not affect it again behind a VPC link.
+	MetZones []string
 	// Certificate is presented to backends that request a certificate. It may be nil.
 	Certificate *edgev1.ClientCertificate
 	// Function is required if the integration calls a Lambda function.

@@ -30,6 +30,8 @@ type link struct {
 	// paths replaces hops for a simulated load balancer, which edges serve on edgePort.
 	paths    []*edgev1.Path
 	edgePort uint16
+	// metZones is Call.MetZones.
+	metZones []string
 	// ownAPI is true if the only hop is the edge's public listener instead of a load balancer.
 	ownAPI bool
 }
@@ -74,6 +76,10 @@ func toLink(out *http.Request, c *Call) (*http.Request, error) {
 	l := &link{host: out.URL.Host, name: out.URL.Hostname(), paths: c.Balancer.Paths(portOf(out.URL)), edgePort: c.EdgePort}
 	refused := errors.New("the VPC link leads to no address")
 	key := []byte(l.name)
+	l.metZones = c.MetZones
+	for _, zone := range l.metZones {
+		key = fmt.Appendf(key, " %s", zone)
+	}
 	for _, a := range at {
 		port := a.Port
 		if port == 0 {
@@ -131,6 +137,10 @@ func (l *link) dial(ctx context.Context, in netx.Network, network string) (conn 
 func (l *link) dialPaths(ctx context.Context, in netx.Network) (conn net.Conn, err error) {
 	for _, i := range rand.Perm(len(l.paths)) {
 		conn, err = simpath.Dial(ctx, in, l.paths[i], l.edgePort)
+		// The load balancer recognizes a link only by its source address.
+		if err == nil && l.paths[i].GetFrom() != "" {
+			simpath.AnnounceZones(conn, l.metZones)
+		}
 		if err == nil || ctx.Err() != nil {
 			break
 		}

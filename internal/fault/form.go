@@ -86,7 +86,7 @@ var forms = map[Kind]map[Effect]form{
 		Reorder:  {nil, noHop, nameServers, never, 0, noChange},
 	},
 	Endpoints: {Late: {[]argument{howLong}, noHop, noPart, never, 0, noInterface}},
-	Zone:      {Down: outageForm(Unseen)},
+	Zone:      linkOutages(Unseen),
 	Region:    {Down: outageForm(Unseen)},
 	Endpoint:  serverOutages(Unseen),
 	Target:    serverOutages(Unseen),

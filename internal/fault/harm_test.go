@@ -12,7 +12,7 @@ var accountedOtherwise = map[Kind][]Effect{
 	// The edges report in their dry run that they do not serve the interface yet.
 	Endpoints: {Late},
 	// Outages are hops of the kind "outage".
-	Zone:       {Down},
+	Zone:       {Down, Slow},
 	Region:     {Down},
 	Endpoint:   {Down, Slow, Respond},
 	Target:     {Down, Slow, Respond},

@@ -8,6 +8,8 @@ import (
 func TestOutageSyntax(t *testing.T) {
 	for text, total := range map[string]bool{
 		"zone us-west-2a down":                 true,
+		"zone us-west-2a down 30%":             false,
+		"zone us-west-2a slow 2s 1s 30%":       false,
 		"region us-west-2 down":                true,
 		"endpoint vpce-1 down":                 true,
 		"endpoint vpce-1 down 5%":              false,
@@ -28,7 +30,7 @@ func TestOutageSyntax(t *testing.T) {
 		"zone a down":                "full name of an availability zone",
 		"zone us-west-2 down":        "full name of an availability zone",
 		"region us-west-2a down":     "must be a region",
-		"zone us-west-2a slow 1s":    "must be down",
+		"region us-west-2 slow 1s":   "must be down",
 		"peering pcx-1 status 503":   "must be down or slow",
 		"function orders status 200": "400 to 599",
 		`endpoint "" down`:           "the target is missing",

@@ -26,6 +26,23 @@ func IsTotal(o *outagev1.Outage) bool {
 	return o.GetShare() >= 1 && o.GetDelayNanos() == 0 && o.GetStatus() == 0
 }
 
+// DegradesZone reports whether an outage slows a zone down, or drops only a share of its requests.
+func DegradesZone(o *outagev1.Outage) bool { return o.GetZone() != "" && !IsTotal(o) }
+
+// DegradedZones returns the zones that the outages degrade.
+func (l List) DegradedZones() (zones []string) {
+	for _, o := range l.Where(DegradesZone) {
+		zones = append(zones, o.GetZone())
+	}
+	return zones
+}
+
+// AfterZones returns the outages that remain for a request that has met the degradations of some zones. A request meets
+// each of those once, however many of the zone's resources it crosses.
+func (l List) AfterZones(met []string) List {
+	return l.Where(func(o *outagev1.Outage) bool { return !DegradesZone(o) || !slices.Contains(met, o.GetZone()) })
+}
+
 // Where returns the outages that match.
 func (l List) Where(matches func(*outagev1.Outage) bool) List {
 	var found List

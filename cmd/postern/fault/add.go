@@ -44,7 +44,7 @@ Examples:
 These faults work on any cluster. The first seven are outages of your own resources: a resource that is down sends no
 response, and Postern's processes keep running.
 
-  zone ZONE           down
+  zone ZONE           down [PERCENT] | slow TIME [JITTER] [PERCENT]
   region REGION       down
   endpoint ID         down [PERCENT] | slow TIME [JITTER] [PERCENT] | status CODE [PERCENT]
   target ID           as for an endpoint; ID is the instance or the address of a load balancer's target

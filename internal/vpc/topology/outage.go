@@ -39,12 +39,14 @@ func (n *Network) OutagesOf(carriers []Carrier) outage.List {
 
 // outageAffects is the rule by which an outage reaches a connection.
 func (n *Network) outageAffects(o *outagev1.Outage, c Carrier) bool {
-	isUp := func(zone string) bool { return n.Outages.AtInterface("", zone, "").Total() == nil }
+	isAlternative := func(zone string) bool {
+		return zone != o.GetZone() && n.Outages.AtInterface("", zone, "").Total() == nil
+	}
 	switch {
 	case o.GetRegion() != "":
 		return o.GetRegion() == c.Region
 	case o.GetZone() != "":
-		return slices.Contains(c.Zones, o.GetZone()) && !slices.ContainsFunc(c.Zones, isUp)
+		return slices.Contains(c.Zones, o.GetZone()) && !slices.ContainsFunc(c.Zones, isAlternative)
 	case o.GetLink() != "":
 		return o.GetLink() == c.ID
 	}
@@ -58,15 +60,9 @@ func (n *Network) outageHops(from, to End) []Hop {
 	if total := outages.Total(); total != nil {
 		return []Hop{stoppedBy(total)}
 	}
-	// Load balancers apply the degradations of their own connections. An edge applies and reports those of the requests
-	// to an endpoint. Nothing applies them between two programs.
-	if to.Kind == Passive || !from.isBalancer() && !to.isBalancer() {
-		return nil
-	}
 	var hops []Hop
 	for _, o := range outages {
-		if o.GetLink() == "" && !from.isBalancer() {
-			// A load balancer is degraded only as the target of another one.
+		if !isAppliedByBalancer(o, from, to) {
 			continue
 		}
 		failsRequests := o.GetDelayNanos() == 0
@@ -80,6 +76,25 @@ func (n *Network) outageHops(from, to End) []Hop {
 		})
 	}
 	return hops
+}
+
+// isAppliedByBalancer reports whether a load balancer applies a degradation to a connection. An edge applies and reports
+// the other degradations of the requests to an endpoint. Nothing applies them between two programs.
+func isAppliedByBalancer(o *outagev1.Outage, from, to End) bool {
+	if from.isBalancer() {
+		// Only the load balancer knows whether the request has met the zone before.
+		return to.Kind != Passive || outage.DegradesZone(o)
+	}
+	// A load balancer's own interface is degraded only as the target of another load balancer.
+	return to.isBalancer() && len(o.GetInterfaces()) == 0
+}
+
+// ZonesMetAtSource returns the degraded zones of a connection that its source has applied, as a load balancer does.
+func (n *Network) ZonesMetAtSource(from, to End) []string {
+	if !from.isBalancer() || IsVPCLink(to, from.Address) {
+		return nil
+	}
+	return n.OutagesBetween(from, to).DegradedZones()
 }
 
 func stoppedBy(o *outagev1.Outage) Hop {
