@@ -22,7 +22,7 @@ type backendFaults struct {
 // AddFault injects a fault until ClearFaults is called. The text has the syntax of `postern fault add`:
 //
 //	backend HOST:PORT   slow TIME [first N] | refuse [first N] | cut SIZE [first N]
-//	dns NAME            down | servfail | lag TIME | lost | reorder
+//	dns NAME            down [PERCENT] | servfail [PERCENT] | slow TIME [PERCENT] | lag TIME | lost | reorder
 //	endpoints WHERE     late TIME
 //	zone ZONE           down [PERCENT] | slow TIME [JITTER] [PERCENT]
 //

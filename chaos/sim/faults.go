@@ -42,7 +42,8 @@ var _ runner.Cluster = (*faultInjector)(nil)
 
 // checkFaultSupported returns an error if a fault cannot be simulated.
 func checkFaultSupported(f fault.Fault) error {
-	if f.Has(fault.Simulated) {
+	// Name servers do not draw a share of their queries from the simulation's seed.
+	if f.Has(fault.Simulated) && (f.Kind != fault.DNS || !f.IsPartial()) {
 		return nil
 	}
 	return fmt.Errorf("the fault %q needs real processes: run the experiment without --sim", f)

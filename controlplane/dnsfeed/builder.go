@@ -110,12 +110,11 @@ func (b *Builder) locate(k state.Key, region string) {
 
 func (b *Builder) settings(v *state.View) {
 	s := v.Settings()
-	// Send only the faults that make a name server stop responding or return SERVFAIL. Faults that affect
+	// Send only the faults that determine how a name server answers queries. Faults that affect
 	// the propagation of a change are already recorded in that change.
 	var faults []*statev1.DnsFault
 	for r := range v.All(statev1.Type_TYPE_DNS_FAULT) {
-		switch f := r.GetDnsFault(); f.GetKind() {
-		case propagation.FaultDown, propagation.FaultServfail:
+		if f := r.GetDnsFault(); propagation.AffectsQueries(f) {
 			faults = append(faults, f)
 		}
 	}

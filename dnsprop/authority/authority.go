@@ -18,6 +18,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/posternhq/postern/dnsprop/message"
+	"github.com/posternhq/postern/dnsprop/propagation"
 	"github.com/posternhq/postern/dnsprop/zone"
 	"github.com/posternhq/postern/internal/clock"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -123,10 +124,33 @@ func (a *Authority) CountHits(set *zone.Set, name string, at int64) {
 		return
 	}
 	for _, f := range set.Faults {
-		if zone.Stops(f, name, a.cfg.Number, at) {
+		if zone.Affects(f, name, a.cfg.Number, at) && !propagation.IsDegradation(f) {
 			a.cfg.FaultHit(f)
 		}
 	}
+}
+
+// Draw is like Condition for one real query, which degradations can also fail or delay. It counts their hits.
+func (a *Authority) Draw(set *zone.Set, name string, at int64) (condition zone.Condition, delay time.Duration) {
+	condition = a.Condition(set, name, at)
+	for _, f := range set.Faults {
+		kind, share := propagation.QueryEffect(f)
+		if !propagation.IsDegradation(f) || !zone.Affects(f, name, a.cfg.Number, at) || rand.Float64() >= share {
+			continue
+		}
+		if a.cfg.FaultHit != nil {
+			a.cfg.FaultHit(f)
+		}
+		switch kind {
+		case propagation.FaultSlow:
+			delay += time.Duration(f.GetLag())
+		case propagation.FaultServfail:
+			condition = max(condition, zone.Failing)
+		case propagation.FaultDown:
+			condition = zone.Down
+		}
+	}
+	return condition, delay
 }
 
 // Respond implements message.Responder. It converts TTLs to the client's wall
@@ -135,14 +159,17 @@ func (a *Authority) Respond(q message.Query) message.Reply {
 	set := a.cfg.Zones()
 	at := set.At(a.cfg.Now())
 	a.CountHits(set, q.Key, at)
-	return a.respond(set, q, at, nil, a.cfg.Shuffle, nil)
+	condition, delay := a.Draw(set, q.Key, at)
+	reply := a.respond(condition, set, q, at, nil, a.cfg.Shuffle, nil)
+	reply.Delay = delay
+	return reply
 }
 
 func (a *Authority) respond(
-	set *zone.Set, q message.Query, at int64, walk *zone.Walk,
+	condition zone.Condition, set *zone.Set, q message.Query, at int64, walk *zone.Walk,
 	shuffle func(int, func(i, j int)), visit func(string, *Answer),
 ) message.Reply {
-	switch a.Condition(set, q.Key, at) {
+	switch condition {
 	case zone.Down:
 		return message.Reply{Silent: true}
 	case zone.Failing:

@@ -16,22 +16,27 @@ import (
 // name in the CNAME chain. walk makes the choices of routing policies.
 func (a *Authority) Explain(set *zone.Set, q message.Query, at int64, walk *zone.Walk, visit func(*dnsv1.Link)) message.Reply {
 	asRecorded := func(int, func(int, int)) {}
+	condition := a.Condition(set, q.Key, at)
 	if visit == nil {
-		return a.respond(set, q, at, walk, asRecorded, func(name string, answer *Answer) {
+		return a.respond(condition, set, q, at, walk, asRecorded, func(name string, answer *Answer) {
 			walk.Survey().NotePart(name, &answer.Answer, answer.TTL)
 		})
 	}
 	visited := false
-	reply := a.respond(set, q, at, walk, asRecorded, func(name string, answer *Answer) {
-		visited = true
+	reply := a.respond(condition, set, q, at, walk, asRecorded, func(name string, answer *Answer) {
 		link := &dnsv1.Link{Name: name, Source: dnsv1.Source_SOURCE_AUTHORITY}
+		if !visited {
+			link.Faults = set.FaultsOf(q.Key, a.cfg.Number, at)
+		}
+		visited = true
 		answer.Describe(link, a.cfg.Number, q.Type, at)
 		link.Waiting = a.pendingChanges(answer.Zone, name, q.Type, at)
 		visit(link)
 	})
 	if !visited {
 		link := &dnsv1.Link{Name: q.Key, Source: dnsv1.Source_SOURCE_FOREIGN, Authority: propagation.AuthorityName(a.cfg.Number)}
-		if link.Faults = set.FaultsOf(q.Key, a.cfg.Number, at); link.Faults != nil {
+		link.Faults = set.FaultsOf(q.Key, a.cfg.Number, at)
+		if condition != zone.Answering {
 			link.Source = dnsv1.Source_SOURCE_NONE
 		} else if z := set.Public(q.Key); z != nil {
 			// The zone exists, but has not reached this authority yet, or was deleted here.

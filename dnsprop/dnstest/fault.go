@@ -47,6 +47,9 @@ func (l *Lab) setFault(f Fault) error {
 	if err := propagation.CheckFault(m); err != nil {
 		return err
 	}
+	if propagation.IsDegradation(m) {
+		return fmt.Errorf("fault %s needs real time or chance, which a lab does not have; use package posterntest", m.GetKind())
+	}
 	if !propagation.AffectsDNS(m) {
 		return fmt.Errorf("fault %s affects interfaces of endpoints, which a lab does not have", m.GetKind())
 	}

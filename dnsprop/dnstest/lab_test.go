@@ -183,7 +183,7 @@ func TestMistakes(t *testing.T) {
 		{func() { c.Visible("nowhere") }, "no version of its own"},
 		{func() { l.Advance(-1) }, "must be from 0"},
 		{func() { l.AdvanceTo(epoch.Add(-1)) }, "already at 0s"},
-		{func() { l.Fault(Fault{Kind: "dns-slow"}) }, "must be one of dns-lost"},
+		{func() { l.Fault(Fault{Kind: "dns-idle"}) }, "must be one of dns-lost"},
 		{func() { l.Fault(Fault{Kind: "dns-down", Place: "ns7"}) }, "ns7"},
 		{func() { l.UseProfile("slow") }, "slow"},
 		{func() {

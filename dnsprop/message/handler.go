@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"github.com/posternhq/postern/internal/sched"
 )
 
 const (
@@ -56,6 +58,8 @@ type Reply struct {
 	Rule string
 	// Silent means that no response is sent.
 	Silent bool
+	// Delay is how long a fault holds the response back, on the wall clock.
+	Delay time.Duration
 }
 
 // Target is a server to which queries are forwarded.
@@ -170,9 +174,23 @@ func (h *Handler) Handle(packet []byte, source netip.Addr, stream bool) (respons
 	if reply.Foreign && (reply.Targets == nil && h.Forward != nil || reply.Targets != nil && h.ForwardTo != nil) {
 		// Copy the packet, because the caller may reuse its buffer before the returned function runs.
 		query := slices.Clone(packet)
-		return nil, func(ctx context.Context) []byte { return h.forwardQuery(ctx, query, req, opt, reply, limit) }
+		return nil, delayed(reply.Delay, func(ctx context.Context) []byte { return h.forwardQuery(ctx, query, req, opt, reply, limit) })
 	}
-	return h.packResponse(packet, buildMessage(req, opt, reply.Here()), limit), nil
+	packed := h.packResponse(packet, buildMessage(req, opt, reply.Here()), limit)
+	if reply.Delay > 0 {
+		return nil, delayed(reply.Delay, func(context.Context) []byte { return packed })
+	}
+	return packed, nil
+}
+
+// delayed returns a function that calls respond after a delay, unless its context ends first.
+func delayed(delay time.Duration, respond func(context.Context) []byte) func(context.Context) []byte {
+	return func(ctx context.Context) []byte {
+		if delay > 0 && !sched.Sleep(ctx, delay) {
+			return nil
+		}
+		return respond(ctx)
+	}
 }
 
 func (h *Handler) buildReply(req *dns.Msg, opt *dns.OPT, source netip.Addr) Reply {

@@ -3,6 +3,7 @@ package propagation
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -14,7 +15,7 @@ import (
 // These are the kinds of faults.
 //
 // FaultLost, FaultReorder and FaultLag are stored with a DNS change when it is committed, so they do not
-// affect changes that are already propagating. FaultDown and FaultServfail determine how a name server
+// affect changes that are already propagating. FaultDown, FaultServfail and FaultSlow determine how a name server
 // answers while they are active. FaultENILate delays the network interfaces that a VPC endpoint gets when
 // it is created or modified, but not the endpoint's names.
 const (
@@ -23,23 +24,24 @@ const (
 	FaultLag      = "dns-lag"
 	FaultDown     = "dns-down"
 	FaultServfail = "dns-servfail"
+	FaultSlow     = "dns-slow"
 	FaultENILate  = "eni-late"
 )
 
-var faultKinds = []string{FaultLost, FaultReorder, FaultLag, FaultDown, FaultServfail, FaultENILate}
+var faultKinds = []string{FaultLost, FaultReorder, FaultLag, FaultDown, FaultServfail, FaultSlow, FaultENILate}
 
 // CheckFault returns an error for an invalid fault: an unknown kind, an invalid
 // target, or a lag that is missing or not allowed for the kind.
 func CheckFault(f *statev1.DnsFault) error {
 	switch {
-	case !slices.Contains(faultKinds, f.GetKind()):
+	case !slices.Contains(faultKinds, f.GetKind()) && !AffectsQueries(f):
 		return fmt.Errorf("fault %q: must be one of %s", f.GetKind(), strings.Join(faultKinds, ", "))
 	case f.GetName() != "" && f.GetZone() != "":
 		return fmt.Errorf("%s takes a name or a zone, not both", f.GetKind())
 	case takesLag(f) && f.GetLag() == 0:
 		return fmt.Errorf("%s requires a lag", f.GetKind())
 	case !takesLag(f) && f.GetLag() != 0:
-		return fmt.Errorf("%s takes no lag; %s and %s do", f.GetKind(), FaultLag, FaultENILate)
+		return fmt.Errorf("%s takes no lag; %s, %s and %s do", f.GetKind(), FaultLag, FaultSlow, FaultENILate)
 	case f.GetLag() < 0 || f.GetLag() > int64(maxDelay):
 		return fmt.Errorf("lag %v: must be from 0 to %v", time.Duration(f.GetLag()), maxDelay)
 	}
@@ -62,7 +64,41 @@ func CheckFault(f *statev1.DnsFault) error {
 }
 
 func takesLag(f *statev1.DnsFault) bool {
-	return f.GetKind() == FaultLag || f.GetKind() == FaultENILate
+	kind, _ := QueryEffect(f)
+	return kind == FaultSlow || f.GetKind() == FaultLag || f.GetKind() == FaultENILate
+}
+
+// QueryEffect returns FaultDown, FaultServfail or FaultSlow, and the share of the queries that the fault affects. The
+// share is 0 for all other faults. The lag of FaultSlow passes on the wall clock.
+//
+// A share below 1 is part of the stored kind, as in "dns-down-30%". An older release refuses or skips such a kind,
+// whereas it would overlook a new field and fail every query.
+func QueryEffect(f *statev1.DnsFault) (kind string, share float64) {
+	for _, kind := range []string{FaultDown, FaultServfail, FaultSlow} {
+		suffix, found := strings.CutPrefix(f.GetKind(), kind)
+		if found && suffix == "" {
+			return kind, 1
+		}
+		if found && strings.HasPrefix(suffix, "-") && strings.HasSuffix(suffix, "%") {
+			percent, err := strconv.ParseFloat(suffix[1:len(suffix)-1], 64)
+			if err == nil && percent > 0 && percent < 100 {
+				return kind, percent / 100
+			}
+		}
+	}
+	return "", 0
+}
+
+// AffectsQueries reports whether a fault determines how name servers answer while it is active.
+func AffectsQueries(f *statev1.DnsFault) bool {
+	_, share := QueryEffect(f)
+	return share > 0
+}
+
+// IsDegradation reports whether a fault delays queries, or fails only a share of them.
+func IsDegradation(f *statev1.DnsFault) bool {
+	kind, share := QueryEffect(f)
+	return kind == FaultSlow || share > 0 && share < 1
 }
 
 // availabilityZone matches us-west-2a, and any other name of that form.

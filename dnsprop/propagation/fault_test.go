@@ -110,7 +110,7 @@ func TestCheckFault(t *testing.T) {
 	}{
 		{&statev1.DnsFault{Kind: FaultDown}, ""},
 		{&statev1.DnsFault{Kind: FaultLag, Lag: 1, Zone: "a.example.", Place: "ns4"}, ""},
-		{&statev1.DnsFault{Kind: "dns-slow"}, "must be one of dns-lost, "},
+		{&statev1.DnsFault{Kind: "dns-idle"}, "must be one of dns-lost, "},
 		{&statev1.DnsFault{Kind: FaultDown, Name: "a.", Zone: "b."}, "not both"},
 		{&statev1.DnsFault{Kind: FaultDown, Lag: 1}, "dns-down takes no lag"},
 		{&statev1.DnsFault{Kind: FaultLag}, "requires a lag"},

@@ -98,7 +98,7 @@ func (r *Resolver) explainEndpointName(p *PrivateZone, q message.Query, i Inquir
 	for a := range r.cfg.Authorities {
 		link.Faults = append(link.Faults, i.Set.FaultsOf(q.Key, a, i.At)...)
 	}
-	if r.outageErrors(i.Set, q.Key, i.At) != nil {
+	if r.outageErrors(i.Set, q.Key, i.At, nil) != nil {
 		link.Source = dnsv1.Source_SOURCE_NONE
 		// The name may resolve again as soon as one of the faults ends.
 		for _, f := range link.Faults {
@@ -151,7 +151,7 @@ func (r *Resolver) explainName(c *cache, private string, q message.Query, i Inqu
 			}
 		}
 		if link.Source == dnsv1.Source_SOURCE_AUTHORITY {
-			if e, _ = r.fetchFromAuthorities(i.First, i.Set, private, q, i.At, i.Walk); e == nil {
+			if e, _ = r.fetchFromAuthorities(i.First, i.Set, private, q, i.At, i.Walk, nil); e == nil {
 				link.Source = dnsv1.Source_SOURCE_NONE
 			} else {
 				survey.NotePart(q.Key, &e.Answer.Answer, time.Duration(e.Expires-i.At))

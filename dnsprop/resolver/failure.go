@@ -1,10 +1,12 @@
 package resolver
 
 import (
+	"math/rand/v2"
 	"time"
 
 	"github.com/miekg/dns"
 
+	"github.com/posternhq/postern/dnsprop/authority"
 	"github.com/posternhq/postern/dnsprop/message"
 	"github.com/posternhq/postern/dnsprop/zone"
 )
@@ -46,11 +48,28 @@ func (f Failure) Holds(at int64) bool { return at < f.until }
 // wait. That happens when the last wait has ended and the same time has passed again without a query.
 func (f Failure) Forgotten(at int64) bool { return at >= f.until+int64(f.wait) }
 
+// liveQuery adds up the delays of the name servers that a client's query meets. An explanation passes a nil liveQuery,
+// and so describes a query that no degradation affects.
+type liveQuery struct{ delay time.Duration }
+
+// conditionOf returns how a name server treats the query.
+func (q *liveQuery) conditionOf(a *authority.Authority, set *zone.Set, name string, at int64) zone.Condition {
+	if q == nil {
+		return a.Condition(set, name, at)
+	}
+	condition, delay := a.Draw(set, name, at)
+	q.delay += delay
+	return condition
+}
+
 // outageErrors returns the reason why no name server answers for a name, or nil if at least one name server does.
-func (r *Resolver) outageErrors(set *zone.Set, name string, at int64) []message.ExtendedError {
+func (r *Resolver) outageErrors(set *zone.Set, name string, at int64, live *liveQuery) []message.ExtendedError {
 	reached := false
-	for _, a := range r.cfg.Authorities {
-		switch a.Condition(set, name, at) {
+	// The order matters only for degradations, so it does not use up a draw of the seeded Config.Pick.
+	n := len(r.cfg.Authorities)
+	first := rand.IntN(n)
+	for i := range n {
+		switch live.conditionOf(r.cfg.Authorities[(first+i)%n], set, name, at) {
 		case zone.Answering:
 			return nil
 		case zone.Failing:

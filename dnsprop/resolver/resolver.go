@@ -155,7 +155,9 @@ func (r *Resolver) Respond(q message.Query) message.Reply {
 	if !rules.vpc.DNSSupport {
 		return message.Reply{Rcode: dns.RcodeRefused, Errors: extendedErrors(dns.ExtendedErrorCodeProhibited, "no DNS support in this VPC")}
 	}
-	reply := followCNAMEs(q, func(q message.Query) (message.Reply, string) { return r.answerName(rules, q) })
+	var live liveQuery
+	reply := followCNAMEs(q, func(q message.Query) (message.Reply, string) { return r.answerName(rules, q, &live) })
+	reply.Delay = live.delay
 	reply.Recursion = true
 	return reply
 }
@@ -208,7 +210,7 @@ func (e *entry) responseFacts(set *zone.Set, left int64) message.Facts {
 
 // answerName answers one link of a chain of CNAMEs, and returns the name with which to
 // continue.
-func (r *Resolver) answerName(rules *rules, q message.Query) (reply message.Reply, follow string) {
+func (r *Resolver) answerName(rules *rules, q message.Query, live *liveQuery) (reply message.Reply, follow string) {
 	set := r.cfg.Zones()
 	at := set.At(r.checkClock())
 	if rule := rules.forwardingRule(q.Key, at); rule != nil {
@@ -218,20 +220,20 @@ func (r *Resolver) answerName(rules *rules, q message.Query) (reply message.Repl
 	p := rules.privateZoneFor(q.Key, at)
 	switch {
 	case p == nil:
-		return r.resolveWithCache(caches.public, "", q)
+		return r.resolveWithCache(caches.public, "", q, live)
 	case p.Hosted == "":
 		r.countFaultHits(set, q.Key, at)
-		if why := r.outageErrors(set, q.Key, at); why != nil {
+		if why := r.outageErrors(set, q.Key, at, live); why != nil {
 			return message.Reply{Rcode: dns.RcodeServerFailure, Errors: why}, ""
 		}
 		return p.responseFacts(set, at).Reply(q, r.cfg.Shuffle), ""
 	}
-	return r.resolveWithCache(caches.hosted[p.Hosted], p.Hosted, q)
+	return r.resolveWithCache(caches.hosted[p.Hosted], p.Hosted, q, live)
 }
 
 // resolveWithCache answers from the cache c, or asks an authority and stores the answer. For a name outside all
 // zones, the reply has Foreign set. c is the cache for public names or for one private zone.
-func (r *Resolver) resolveWithCache(c *cache, private string, q message.Query) (reply message.Reply, follow string) {
+func (r *Resolver) resolveWithCache(c *cache, private string, q message.Query, live *liveQuery) (reply message.Reply, follow string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	// Read the clock while holding the cache's lock. Otherwise Resolver.Stale could report that the cache
@@ -245,14 +247,15 @@ func (r *Resolver) resolveWithCache(c *cache, private string, q message.Query) (
 		}
 		c.lookups.countMiss(c.hasRecentFailure(q.Key, at), stale != nil)
 		var why []message.ExtendedError
-		if e, why = r.fetchAndStore(c, set, private, q, at, stale != nil); e == nil && stale == nil {
+		if e, why = r.fetchAndStore(c, set, private, q, at, stale != nil, live); e == nil && stale == nil {
 			return message.Reply{Rcode: dns.RcodeServerFailure, Errors: why}, ""
 		}
 	} else {
 		c.lookups.Hits++
 	}
 	if e != nil && e.Old(at) && r.options.Load().Prefetch {
-		r.fetchAndStore(c, set, private, q, at, false)
+		// The client does not wait for a prefetch.
+		r.fetchAndStore(c, set, private, q, at, false, &liveQuery{})
 	}
 	return buildReply(set, q, at, e, stale, r.cfg.Shuffle)
 }
@@ -293,13 +296,13 @@ func buildReply(
 // the reason if all authorities fail, or failed recently. hasStale means that a stale
 // answer is available instead. c.mu is held.
 func (r *Resolver) fetchAndStore(
-	c *cache, set *zone.Set, private string, q message.Query, at int64, hasStale bool,
+	c *cache, set *zone.Set, private string, q message.Query, at int64, hasStale bool, live *liveQuery,
 ) (*entry, []message.ExtendedError) {
 	if c.hasRecentFailure(q.Key, at) {
 		return nil, extendedErrors(dns.ExtendedErrorCodeCachedError, "")
 	}
 	r.countFaultHits(set, q.Key, at)
-	e, why := r.fetchFromAuthorities(r.cfg.Pick(len(r.cfg.Authorities)), set, private, q, at, nil)
+	e, why := r.fetchFromAuthorities(r.cfg.Pick(len(r.cfg.Authorities)), set, private, q, at, nil, live)
 	if e == nil {
 		c.recordFailure(q.Key, at, hasStale)
 		return nil, why
@@ -311,9 +314,9 @@ func (r *Resolver) fetchAndStore(
 // fetchFromAuthorities returns the authorities' answer, starting with the authority numbered first. If none answers, it
 // returns nil and the reason.
 func (r *Resolver) fetchFromAuthorities(
-	first int, set *zone.Set, private string, q message.Query, at int64, walk *zone.Walk,
+	first int, set *zone.Set, private string, q message.Query, at int64, walk *zone.Walk, live *liveQuery,
 ) (*entry, []message.ExtendedError) {
-	from, z, why := r.findAnsweringAuthority(first, set, private, q.Key, at)
+	from, z, why := r.findAnsweringAuthority(first, set, private, q.Key, at, live)
 	if z == nil {
 		return nil, why
 	}
@@ -326,14 +329,14 @@ func (r *Resolver) fetchFromAuthorities(
 // skipped. If none answers, it returns a nil zone and the reason. Skipping a server takes no time, because a
 // real timeout would run on the wall clock, not on the simulated DNS clock.
 func (r *Resolver) findAnsweringAuthority(
-	first int, set *zone.Set, private, name string, at int64,
+	first int, set *zone.Set, private, name string, at int64, live *liveQuery,
 ) (from int, z *zone.Zone, why []message.ExtendedError) {
 	n := len(r.cfg.Authorities)
 	from = first
 	reached := false
 	for range n {
 		a := r.cfg.Authorities[from]
-		switch a.Condition(set, name, at) {
+		switch live.conditionOf(a, set, name, at) {
 		case zone.Answering:
 			if z = a.Zone(set, private, name, at); z != nil {
 				return from, z, nil

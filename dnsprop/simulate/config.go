@@ -191,6 +191,9 @@ func (f Fault) validate() error {
 	if err := propagation.CheckFault(f.DnsFault); err != nil {
 		return err
 	}
+	if propagation.IsDegradation(f.DnsFault) {
+		return fmt.Errorf("%s is not simulated; inject it into a cluster with postern fault add", f.GetKind())
+	}
 	if !propagation.AffectsDNS(f.DnsFault) {
 		return fmt.Errorf("%s affects interfaces of endpoints, which are not simulated", f.GetKind())
 	}

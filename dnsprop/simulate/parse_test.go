@@ -54,7 +54,9 @@ func TestParseFault(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		"":                       `fault "": must be one of`,
-		"dns-slow":               "must be one of dns-lost",
+		"dns-down-30%":           "is not simulated",
+		"dns-slow:lag=1s":        "is not simulated",
+		"dns-idle":               "must be one of dns-lost",
 		"dns-down@":              "a place is missing after @",
 		"dns-down@ns5":           `place "ns5": must be one of ns1 to ns4`,
 		"dns-lag":                "requires a lag",

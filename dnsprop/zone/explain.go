@@ -53,20 +53,19 @@ func (s *Set) Public(name string) *Zone {
 	return enclosingZone(s.public, name)
 }
 
-// Stops reports whether a fault makes an authority not answer, or answer SERVFAIL, for a canonical name.
-func Stops(f *statev1.DnsFault, name string, authority int, at int64) bool {
-	if f.GetKind() != propagation.FaultDown && f.GetKind() != propagation.FaultServfail {
+// Affects reports whether a fault fails or delays any of an authority's queries for a canonical name.
+func Affects(f *statev1.DnsFault, name string, authority int, at int64) bool {
+	if !propagation.AffectsQueries(f) {
 		return false
 	}
 	return propagation.IsFaultActive(f, at) && propagation.AppliesToAuthority(f, authority) && propagation.AppliesToName(f, name)
 }
 
-// FaultsOf returns the faults that make an authority not answer, or answer
-// SERVFAIL, for a canonical name.
+// FaultsOf returns the faults that fail or delay any of an authority's queries for a canonical name.
 func (s *Set) FaultsOf(name string, authority int, at int64) []*dnsv1.FaultInForce {
 	var all []*dnsv1.FaultInForce
 	for _, f := range s.Faults {
-		if Stops(f, name, authority, at) {
+		if Affects(f, name, authority, at) {
 			all = append(all, &dnsv1.FaultInForce{
 				Id:        propagation.FaultID(f),
 				Authority: propagation.AuthorityName(authority),

@@ -17,7 +17,7 @@ type Set struct {
 	// PositiveTTL caps the TTL of Postern's own records, so that switching to a
 	// profile without caches ends caching. NegativeTTL is the TTL of negative answers.
 	PositiveTTL, NegativeTTL time.Duration
-	// Faults are the active DNS faults. Lookups use only dns-down and dns-servfail; the effects of lost,
+	// Faults are the active DNS faults. Lookups use only those that affect queries; the effects of lost,
 	// reordered and lagging changes are stored in the changes themselves. The slice must not be modified.
 	Faults []*statev1.DnsFault
 	// Serials is added to the SOA serials of all zones. A serial counts a zone's changes, so this offset
@@ -99,7 +99,7 @@ const (
 )
 
 // Condition returns the condition of an authority for a canonical name at an
-// instant. It does not allocate.
+// instant. It ignores degradations, which are drawn for each query, and does not allocate.
 func (s *Set) Condition(name string, authority int, at int64) Condition {
 	worst := Answering
 	for _, f := range s.Faults {

@@ -128,8 +128,11 @@ func (f Fault) IsOutage() bool { return slices.Contains(outageKinds, f.Kind) }
 
 // IsTotalOutage reports whether the fault is an outage that leaves every request without a response.
 func (f Fault) IsTotalOutage() bool {
-	return f.IsOutage() && f.Effect == Down && (f.Percent == 0 || f.Percent == 100)
+	return f.IsOutage() && f.Effect == Down && !f.IsPartial()
 }
+
+// IsPartial reports whether the fault has a percentage below 100.
+func (f Fault) IsPartial() bool { return f.Percent > 0 && f.Percent < 100 }
 
 // SkewsClock reports whether the fault makes a clock wrong. That is true of all clock faults except "rate 1".
 func (f Fault) SkewsClock() bool { return f.Kind == Clock && (f.Effect == Jump || f.Factor != 1) }

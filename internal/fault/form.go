@@ -79,8 +79,9 @@ var forms = map[Kind]map[Effect]form{
 		Cut:    {[]argument{size, first}, MayFail, noPart, never, 0, noLongResponse},
 	},
 	DNS: {
-		Down:     {nil, noHop, nameServers, never, Simulated | Unseen, noQuery},
-		ServFail: {nil, noHop, nameServers, never, Simulated | Unseen, noQuery},
+		Down:     {[]argument{perhaps}, noHop, nameServers, never, Simulated | Unseen, noQuery},
+		ServFail: {[]argument{perhaps}, noHop, nameServers, never, Simulated | Unseen, noQuery},
+		Slow:     {[]argument{howLong, perhaps}, noHop, nameServers, never, Slows | Unseen, noQuery},
 		Lag:      {[]argument{howLong}, noHop, nameServers, never, Simulated, noChange},
 		Lost:     {nil, noHop, nameServers, never, 0, noChange},
 		Reorder:  {nil, noHop, nameServers, never, 0, noChange},

@@ -8,7 +8,7 @@ import (
 // accountedOtherwise lists the faults that have no hop of the kind "fault" in the explanation of a request.
 var accountedOtherwise = map[Kind][]Effect{
 	// The DNS servers explain a name with the code that answers its queries.
-	DNS: {Down, ServFail, Lag, Lost, Reorder},
+	DNS: {Down, ServFail, Slow, Lag, Lost, Reorder},
 	// The edges report in their dry run that they do not serve the interface yet.
 	Endpoints: {Late},
 	// Outages are hops of the kind "outage".

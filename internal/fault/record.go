@@ -41,6 +41,9 @@ func Record(f Fault) *adminv1.SetDnsFaultRequest {
 		return &adminv1.SetDnsFaultRequest{Outage: f.String()}
 	}
 	request := &adminv1.SetDnsFaultRequest{Kind: "dns-" + string(f.Effect), LagMs: f.Time.Milliseconds()}
+	if f.IsPartial() {
+		request.Kind += "-" + writePercent(f)
+	}
 	target := f.On.String()
 	if f.Kind == Endpoints {
 		request.Kind = eniLate
@@ -95,15 +98,17 @@ func Recorded(r *adminv1.DnsFault) (Fault, bool) {
 	if name != "" && r.GetPlace() != "" {
 		text += "@" + r.GetPlace()
 	}
-	text += " " + strings.TrimPrefix(r.GetKind(), "dns-")
+	effect, percent, _ := strings.Cut(strings.TrimPrefix(r.GetKind(), "dns-"), "-")
+	text += " " + effect
 	if r.GetKind() == eniLate {
 		region, _, _ := strings.Cut(strings.TrimPrefix(r.GetZone(), "execute-api."), ".")
 		text = "endpoints " + cmp.Or(r.GetPlace(), region, "all") + " late"
+		percent = ""
 	}
 	if r.GetLagMs() != 0 {
 		text += " " + (time.Duration(r.GetLagMs()) * time.Millisecond).String()
 	}
-	f, err := Parse(text)
+	f, err := Parse(text + " " + percent)
 	if err != nil {
 		return Fault{}, false
 	}

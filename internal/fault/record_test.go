@@ -9,6 +9,7 @@ import (
 // The record of a fault has the same meaning as the fault.
 func TestRecorded(t *testing.T) {
 	for _, text := range []string{"dns ns1 down", "dns all servfail", "dns a.example lag 5m", "dns *.example lost", "dns a.example@ns3 down", "dns *.b.example@ns1 lag 1s",
+		"dns ns2 slow 200ms", "dns all slow 1s 0.5%", "dns a.example servfail 30%", "dns ns1 down 30%",
 		"endpoints all late 30s", "endpoints us-west-2a late 30s", "endpoints us-west-2 late 30s", "endpoints cn-north-1 late 1m"} {
 		f, err := Parse(text)
 		if err != nil {

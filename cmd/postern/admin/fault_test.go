@@ -121,7 +121,7 @@ func TestAdminFault(t *testing.T) {
 		args []string
 		code cli.ExitCode
 	}{
-		{[]string{"set", "dns-slow"}, cli.ExitCouldNot},
+		{[]string{"set", "dns-idle"}, cli.ExitCouldNot},
 		{[]string{"set", "dns-lag"}, cli.ExitCouldNot},
 		{[]string{"set", "dns-down", "--place", "ns9"}, cli.ExitCouldNot},
 		{[]string{"set", "dns-down", "--name", "a", "--zone", "b"}, cli.ExitUsage},

@@ -20,7 +20,7 @@ func TestAsSimulated(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		"dns ns3 slow":       `"slow": must be down`,
+		"dns ns3 idle":       `"idle": must be down`,
 		"dns a.example down": "not names",
 	} {
 		if _, err := asSimulated(text); err == nil || !strings.Contains(err.Error(), want) {

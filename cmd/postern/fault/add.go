@@ -51,12 +51,13 @@ response, and Postern's processes keep running.
   function NAME       as for an endpoint
   peering ID          down [PERCENT] | slow TIME [JITTER] [PERCENT]
   attachment ID       as for a peering connection; ID is the attachment of a VPC to a transit gateway
-  dns NAME            down | servfail | lag TIME | lost | reorder
+  dns NAME            down [PERCENT] | servfail [PERCENT] | slow TIME [PERCENT] | lag TIME | lost | reorder
   endpoints WHERE     late TIME
 
 For dns, NAME is a name server (ns1 to ns4), a DNS name, a wildcard such as *.example.com, a name at one name server such as
-api.example.com@ns3, or all. While the fault is active, name servers do not answer (down) or answer SERVFAIL. Changes
-committed during the fault arrive late (lag), never (lost) or out of order (reorder), even after the fault is cleared.
+api.example.com@ns3, or all. While the fault is active, name servers do not answer (down), answer SERVFAIL, or answer
+late (slow). Changes committed during the fault arrive late (lag), never (lost) or out of order (reorder), even
+after the fault is cleared.
 WHERE is a region, an availability zone, or all. The network interfaces of endpoints created there start to accept
 connections only some time after their names resolve.
 

@@ -8,16 +8,20 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/posternhq/postern/controlplane/ask"
 	"github.com/posternhq/postern/controlplane/diagnose/internal/distinct"
 	"github.com/posternhq/postern/controlplane/lookup"
 	"github.com/posternhq/postern/controlplane/model/reach"
+	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/dnsprop/propagation"
 	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/aws/partition"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -168,4 +172,50 @@ func lookupFaultHop(explained *adminv1.ExplainNameResponse) *adminv1.Hop {
 		return all.hop(fault.MayFail)
 	}
 	return all.hop(max(least, fault.MayFail))
+}
+
+// degradedLookupHops returns a hop if degraded name servers can delay a lookup, or fail some lookups.
+func (t *trace) degradedLookupHops(explained *adminv1.ExplainNameResponse) []*adminv1.Hop {
+	all := faultsByProcess{}
+	harm := fault.Harmless
+	for _, server := range explained.GetServers() {
+		for _, outcome := range server.GetExplanation().GetPlaces()[0].GetOutcomes() {
+			for _, link := range outcome.GetLinks() {
+				harm = max(harm, t.collectDegradations(all, link))
+			}
+		}
+	}
+	if harm == fault.Harmless || len(all) == 0 {
+		return nil
+	}
+	return []*adminv1.Hop{all.hop(harm)}
+}
+
+// collectDegradations adds the degradations of one name to all, and returns their harm. A resolver tries every name
+// server, so the lookup can fail only if each of them can.
+func (t *trace) collectDegradations(all faultsByProcess, link *dnsv1.Link) fault.Harm {
+	harm := fault.Harmless
+	failing := map[string]bool{}
+	for _, active := range link.GetFaults() {
+		stored := t.view.Get(state.Key{Type: statev1.Type_TYPE_DNS_FAULT, ID: active.GetId()}).GetDnsFault()
+		f, known := fault.Recorded(&adminv1.DnsFault{
+			Kind:  stored.GetKind(),
+			Name:  stored.GetName(),
+			Zone:  stored.GetZone(),
+			Place: stored.GetPlace(),
+			LagMs: time.Duration(stored.GetLag()).Milliseconds(),
+		})
+		if known && propagation.IsDegradation(stored) {
+			all[active.GetAuthority()] = append(all[active.GetAuthority()], f)
+		}
+		if f.Effect == fault.Slow {
+			harm = fault.MayFail
+		} else {
+			failing[active.GetAuthority()] = true
+		}
+	}
+	if len(failing) == propagation.Authorities {
+		return fault.FailsSome
+	}
+	return harm
 }

@@ -55,11 +55,15 @@ func (t *trace) followAnswers() error {
 		t.newPath(t.target.host).Hops = []*adminv1.Hop{faulty}
 		return nil
 	}
-	if err := t.followExplanation(explained); err != nil || faulty == nil {
+	if err := t.followExplanation(explained); err != nil {
 		return err
 	}
+	hops := t.degradedLookupHops(explained)
+	if faulty != nil {
+		hops = slices.Insert(hops, 0, faulty)
+	}
 	for _, p := range t.response.GetPaths() {
-		p.Hops = slices.Insert(p.Hops, 0, faulty)
+		p.Hops = slices.Insert(p.Hops, 0, hops...)
 	}
 	return nil
 }

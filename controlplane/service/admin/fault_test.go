@@ -25,7 +25,7 @@ func (l *lab) faults() string {
 func TestDNSFaults(t *testing.T) {
 	l := newLab(t)
 	for name, bad := range map[string]*adminv1.SetDnsFaultRequest{
-		"kind":     {Kind: "dns-slow"},
+		"kind":     {Kind: "dns-idle"},
 		"two":      {Kind: "dns-down", Name: "a", Zone: "b"},
 		"place":    {Kind: "dns-down", Place: "edge1"},
 		"no lag":   {Kind: "dns-lag"},
