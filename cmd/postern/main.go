@@ -84,6 +84,7 @@ type dnsCommands struct {
 // Help is shown by `postern --help`.
 func (commands) Help() string {
 	return `Start with one of these:
+  postern cluster up                # start a cluster of processes that you can break
   postern dev                       # run a cluster for your own AWS clients
   postern check -- COMMAND          # deploy a project, and find its defects
   postern vpc why VPC URL           # find where one request stops

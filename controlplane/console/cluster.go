@@ -33,6 +33,7 @@ type overview struct {
 	Experiment   string
 	// AllProcesses is true if the user asked for the complete list of processes.
 	AllProcesses bool
+	Traffic      overviewPanel[clusterTraffic]
 }
 
 // offer is a button on the cluster page: a description of a fault, and the command that injects it.
@@ -87,6 +88,7 @@ func (v *visit) cluster() error {
 	if err != nil {
 		return err
 	}
+	page.Traffic.load(v.clusterTraffic)
 	every := often
 	if page.IsSupervised() {
 		// An election takes about a second.

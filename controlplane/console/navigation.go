@@ -14,11 +14,16 @@ type menuItem struct {
 	// Path is the path below Prefix. also lists other first path segments of the pages that belong to the item.
 	Path string
 	also []string
+	// needsSupervisor hides the item in a cluster that `postern cluster up` has not started.
+	needsSupervisor bool
 }
 
 var menu = []menuGroup{
 	{Items: []menuItem{
 		{Title: "Overview"},
+		{Title: "Cluster", Path: "cluster"},
+		{Title: "Experiment", Path: "experiment", needsSupervisor: true},
+		{Title: "Propagation", Path: "changes"},
 		{Title: "Network map", Path: "map"},
 		{Title: "Why?", Path: "why"},
 	}},
@@ -36,14 +41,13 @@ var menu = []menuGroup{
 		{Title: "Hosted zones", Path: "zones"},
 		{Title: "Roles", Path: "roles"},
 	}},
-	{Title: "Postern", Items: []menuItem{
-		{Title: "Propagation", Path: "changes"},
-		{Title: "Cluster", Path: "cluster", also: []string{"experiment"}},
-	}},
 }
 
 // Menu returns the links of the navigation.
 func (frame) Menu() []menuGroup { return menu }
+
+// Offers reports whether the navigation shows an item.
+func (f frame) Offers(item menuItem) bool { return !item.needsSupervisor || f.cfg.Supervisor != nil }
 
 // In reports whether the page belongs to an item of the navigation.
 func (f frame) In(item menuItem) bool {

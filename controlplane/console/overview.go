@@ -67,7 +67,7 @@ func (v *visit) overviewPage() error {
 	page := &overviewPage{}
 	var loading sync.WaitGroup
 	loading.Go(func() { page.Cluster.load(v.clusterState) })
-	loading.Go(func() { page.Traffic.load(v.trafficChart) })
+	loading.Go(func() { page.Traffic.load(func() (trafficChart, error) { return v.trafficChart(limited) }) })
 	loading.Go(func() { page.Refusals.load(v.latestRefusals) })
 	loading.Go(func() { page.Propagating.load(v.propagatingChanges) })
 	loading.Go(func() { page.Check.load(v.checkProject) })

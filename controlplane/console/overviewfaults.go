@@ -29,7 +29,10 @@ func newFaultBands(periods []*edgev1.OutagePeriod, now time.Time) []faultBand {
 		if p.GetEndUnixNano() != 0 {
 			end := time.Unix(0, p.GetEndUnixNano())
 			right = position(end)
-			band.When = "at " + clock + " for " + progress.For(end.Sub(start))
+			band.When = "at " + clock
+			if end.After(start) {
+				band.When += " for " + progress.For(end.Sub(start))
+			}
 		}
 		if right > 0 {
 			band.Width = max(right-band.X, leastBandWidth)
@@ -42,4 +45,9 @@ func newFaultBands(periods []*edgev1.OutagePeriod, now time.Time) []faultBand {
 // LatestFaults returns the bands that are named below the chart. The others have only a tooltip.
 func (c trafficChart) LatestFaults() []faultBand {
 	return c.Faults[max(0, len(c.Faults)-overviewRows):]
+}
+
+// LatestElections is like LatestFaults, for elections.
+func (c trafficChart) LatestElections() []faultBand {
+	return c.Elections[max(0, len(c.Elections)-overviewRows):]
 }

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"math"
@@ -36,6 +37,7 @@ type trafficChart struct {
 	Top, Middle string
 	Bars        []trafficBar
 	Faults      []faultBand
+	Elections   []faultBand
 	// Unreached names the edges whose requests are missing.
 	Unreached string
 }
@@ -51,8 +53,8 @@ type trafficSegment struct {
 	Y, Height float64
 }
 
-func (v *visit) trafficChart() (trafficChart, error) {
-	answer, err := v.admin.GetTraffic(v.ctx, &adminv1.GetTrafficRequest{})
+func (v *visit) trafficChart(ctx context.Context) (trafficChart, error) {
+	answer, err := v.admin.GetTraffic(ctx, &adminv1.GetTrafficRequest{})
 	if err != nil {
 		return trafficChart{}, err
 	}

@@ -16,6 +16,7 @@ import (
 // metrics are the edge's Prometheus metrics. Counters are looked up once, not
 // for each request.
 type metrics struct {
+	results   [numTrafficColumns]prometheus.Counter
 	decisions [numVerdicts]prometheus.Counter
 	requests  *prometheus.CounterVec
 	byCode    [600]struct {
@@ -50,6 +51,13 @@ func newMetrics(reg prometheus.Registerer, waiting *bodies.Memory, caches *stage
 			Buckets: prometheus.ExponentialBuckets(250e-9, 2, 16),
 		}),
 	}
+	results := prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "postern_edge_results_total",
+		Help: "Requests by their result: served, refused or failed. Refused health checks are omitted.",
+	}, []string{"result"})
+	m.results[trafficServed] = results.WithLabelValues("served")
+	m.results[trafficDenied] = results.WithLabelValues("refused")
+	m.results[trafficFailed] = results.WithLabelValues("failed")
 	cached := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "postern_edge_cache_requests_total",
 		Help: "Requests that looked for a response in a stage's cache, by whether there was one: hit or miss.",
@@ -67,7 +75,7 @@ func newMetrics(reg prometheus.Registerer, waiting *bodies.Memory, caches *stage
 		Name: "postern_edge_waiting_requests",
 		Help: "Requests that are waiting for the version in their x-postern-min-index header.",
 	}, func() float64 { return float64(room.waiting.Load()) })
-	for _, c := range []prometheus.Collector{decisions, m.requests, m.requestSeconds, m.evalSeconds, held, cached, kept, delayed} {
+	for _, c := range []prometheus.Collector{decisions, results, m.requests, m.requestSeconds, m.evalSeconds, held, cached, kept, delayed} {
 		if err := reg.Register(c); err != nil {
 			return nil, fmt.Errorf("register metrics: %w", err)
 		}

@@ -36,6 +36,7 @@ func (e *Edge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		class := q.finalStatuses().Class()
 		if class != requestclass.Denied || !q.expectsRefusal(r) {
 			e.traffic.count(q.api, q.time.Add(took), trafficColumnOf(class))
+			e.metrics.results[trafficColumnOf(class)].Inc()
 		}
 		if ticket != nil {
 			e.feed.Finish(ticket, e.feedEntry(q, class))

@@ -68,6 +68,7 @@ func (s *Supervisor) controlHandler(secret string) http.Handler {
 	mux.HandleFunc("PUT /experiment", jsonHandler(func(r *http.Request, e supervision.Experiment) (any, error) {
 		return s.experiments.recordStatus(r.Context(), e)
 	}))
+	mux.HandleFunc("GET /history", jsonHandler(func(*http.Request, struct{}) (any, error) { return s.history.read(), nil }))
 	mux.HandleFunc("GET /experiment", jsonHandler(func(*http.Request, struct{}) (any, error) { return s.experiments.readStatus() }))
 	mux.HandleFunc("POST /experiment/stop", jsonHandler(func(_ *http.Request, e supervision.Experiment) (any, error) {
 		return s.experiments.requestStop(e.StoppedBy)

@@ -195,6 +195,7 @@ func (s *Supervisor) fetchClusterStatus(ctx context.Context) *adminv1.StatusResp
 	}
 	if best != nil {
 		s.lastKnown.Complete(best, time.Now())
+		s.history.noteStatus(best, s.faultTexts(), time.Now())
 	}
 	return best
 }

@@ -54,6 +54,7 @@ type Supervisor struct {
 	faults   *Faults
 	// lastKnown stores the versions of the members across the deaths of nodes.
 	lastKnown condition.Memory
+	history   history
 	// functions is the URL of the runner for deployed functions, or empty if there is none.
 	functions string
 	// experiments has the experiment that runs on the cluster.
@@ -306,6 +307,8 @@ func (s *Supervisor) Run(ctx context.Context, report func(Progress)) (err error)
 		services.Go(func() error { return s.stopIfStateFileDeleted(inner) })
 		services.Go(func() error { return s.limitLogs(inner) })
 		services.Go(func() error { return s.rememberVersions(inner) })
+		services.Go(func() error { return s.sampleTroubles(inner) })
+		services.Go(func() error { return s.sampleCounts(inner) })
 		services.Go(func() error { return s.watchCARotation(inner) })
 		select {
 		case <-ctx.Done():

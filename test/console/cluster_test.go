@@ -65,6 +65,7 @@ func TestChangesAndFaults(t *testing.T) {
 	l, _ := run(t, local.Config{Edges: 2, DefaultProfile: "aws"})
 	r := reader{t, l.Addresses().API}
 	r.shows("/console/cluster", "n1 is the only node.")
+	r.shows("/console/cluster", "No requests in the last 10 minutes")
 	r.press("dns clock --speed 0")
 
 	zones := route53.New(route53.Options{Region: "us-west-2", BaseEndpoint: aws.String("http://" + r.api), Credentials: credentials.NewStaticCredentialsProvider("test", "test", "")})

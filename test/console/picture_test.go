@@ -126,6 +126,11 @@ func TestClusterPicture(t *testing.T) {
 	b.draws("#node-" + others[0] + ".is-good")
 	b.order("Start " + others[2])
 	b.until("Healthy")
+	b.draws("#traffic g.election")
+	b.draws("#traffic g.outage")
+	b.draws("#traffic rect.served")
+	b.until("1 in 10 min, 0 refused, 0 failed")
+	b.draws(`nav a[href="/console/experiment"]`)
 	b.as(400, "dark")
 	b.accessible("the picture")
 }

@@ -97,6 +97,7 @@ type Server struct {
 	streams sync.Map
 
 	forwardedUnary, forwardedOnStream prometheus.Counter
+	clientWrites                      *prometheus.CounterVec
 }
 
 type service struct {
@@ -141,8 +142,11 @@ func New(cfg Config) *Server {
 	}, []string{"transport"})
 	s.forwardedUnary = forwarded.WithLabelValues("unary")
 	s.forwardedOnStream = forwarded.WithLabelValues("stream")
+	s.clientWrites = prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "postern_rpc_client_writes_total", Help: "AWS writes that clients have sent to this node: served, refused or failed.",
+	}, []string{"result"})
 	if cfg.Registerer != nil {
-		cfg.Registerer.MustRegister(s.requests, s.seconds, forwarded)
+		cfg.Registerer.MustRegister(s.requests, s.seconds, forwarded, s.clientWrites)
 	}
 	s.chain = s.handle
 	return s
@@ -221,6 +225,9 @@ func (s *Server) handle(ctx context.Context, req any, info *grpc.UnaryServerInfo
 			calls.leave(began, ended, err)
 		}
 		s.observe(m, info.FullMethod, err, ended.Sub(began))
+		if m != nil && m.write && m.aws && envelope.Get(ctx, envelope.Forwarded) == "" {
+			s.clientWrites.WithLabelValues(resultOf(err)).Inc()
+		}
 	}()
 	if wait > 0 {
 		return nil, apierr.Overloaded(wait, "The control plane is overloaded")
@@ -231,6 +238,17 @@ func (s *Server) handle(ctx context.Context, req any, info *grpc.UnaryServerInfo
 		})
 	}
 	return s.check(ctx, m, req, info, handler)
+}
+
+// resultOf distinguishes the calls that the cluster has refused from those that it has failed to serve.
+func resultOf(err error) string {
+	switch status.Code(err) {
+	case codes.OK:
+		return "served"
+	case codes.Canceled, codes.Unknown, codes.DeadlineExceeded, codes.Internal, codes.Unavailable, codes.DataLoss:
+		return "failed"
+	}
+	return "refused"
 }
 
 func (s *Server) observe(m *method, name string, err error, took time.Duration) {
