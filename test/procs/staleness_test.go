@@ -159,8 +159,8 @@ func TestStaleness(t *testing.T) {
 				}
 			}
 		}
-		if err := json.Unmarshal([]byte(r.Stdout), &got); err != nil || len(got.Staleness.Places) != 3 {
-			t.Fatalf("command result = %+v, %v; want the staleness of 3 places as JSON", r, err)
+		if err := json.Unmarshal([]byte(r.Stdout), &got); err != nil || len(got.Staleness.Places) != 8 {
+			t.Fatalf("command result = %+v, %v; want the staleness of 3 processes, 4 name servers and a resolver as JSON", r, err)
 		}
 		// The window lasts at least from the first write during the fault until the fault's end.
 		imposed := firstTime(t, out, func(l history.Line) bool { return l.Kind == history.Imposed })

@@ -125,6 +125,7 @@ func TestJSONMembers(t *testing.T) {
 
 // formerDirectories maps a package to the directory in which earlier releases declared the package's JSON members.
 var formerDirectories = map[string][]string{
+	"chaos/estimate":       {"chaos/policybench", "cmd/postern/policy"},
 	"chaos/policybench":    {"cmd/postern/policy"},
 	"chaos/rollout":        {"cmd/postern/api/rollout"},
 	"chaos/traffic/bench":  {"cmd/postern/api"},
