@@ -28,9 +28,9 @@ func (l BrokenLink) String() string {
 // Fix says what the operator can do about the link.
 func (l BrokenLink) Fix() string {
 	if l.IsMutual {
-		return "both nodes run, so check the routes and the firewalls between them"
+		return "both nodes run, so check `postern fault list`, and the routes and the firewalls between them"
 	}
-	return "both nodes run, so check that the firewalls let " + l.From + " connect to " + l.Address
+	return "both nodes run, so check `postern fault list`, and that the firewalls let " + l.From + " connect to " + l.Address
 }
 
 // BrokenLinks lists broken links between nodes.
