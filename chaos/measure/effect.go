@@ -8,6 +8,7 @@ import (
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/staleness"
+	"github.com/posternhq/postern/chaos/usertraffic"
 )
 
 // Service is a kind of request that every run describes.
@@ -43,6 +44,8 @@ type ServiceEffect struct {
 	Service
 	Periods  map[experiment.Period]Figures `json:"periods"`
 	Recovery Recovery                      `json:"recovery"`
+	// IsIncomplete is true if the figures come from the edges, and the fault can act before an edge sees a request.
+	IsIncomplete bool `json:"incomplete,omitempty"`
 }
 
 // Figures describes the requests of one period. A figure is nil if there were too few requests for it.
@@ -102,6 +105,7 @@ func (s *Set) effectOf(f Fault, samples map[string][]calls.Sample) Effect {
 			continue
 		}
 		effect := ServiceEffect{Service: service, Periods: map[experiment.Period]Figures{}, Recovery: recoveryOf(f, all)}
+		effect.IsIncomplete = service.Group == calls.Own && s.canActUnseen(f)
 		for period, w := range f.Periods {
 			figures := figuresOf(s.Calls.StatsIn(service.Group, w))
 			if figures.Requests >= MinRequests {
@@ -157,6 +161,17 @@ func rateIn(w calls.Window, samples []calls.Sample, mayRest bool) *float64 {
 		return nil
 	}
 	return new(math.Round(1e8*float64(sent)/float64(elapsed)) / 100)
+}
+
+func (s *Set) canActUnseen(f Fault) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, l := range s.faultStarts {
+		if l.Call >= s.Offset(f.Start) && l.Call < f.During().To && usertraffic.CanActUnseen(l) {
+			return true
+		}
+	}
+	return false
 }
 
 // StalenessIn measures the writes from first until last, which belong to a period.

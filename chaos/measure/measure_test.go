@@ -121,3 +121,14 @@ func TestPeriodsOfSeveralFaults(t *testing.T) {
 		}
 	}
 }
+
+func TestOwnRequestsUnderUnseenFault(t *testing.T) {
+	for text, want := range map[string]bool{"links clients edge1 delay 100ms": true, "disk edge1 slow 1s": false} {
+		s := &Set{Epoch: epoch}
+		s.Add(history.Line{Kind: history.Fault, Call: 5e6, Value: text, Members: []string{"edge1"}})
+		s.Add(history.Line{Kind: history.UserRequest, Target: "edge1", Outcome: history.OK, Status: 200, Call: 6e6, Return: 6e6})
+		if got := s.Summary([]Step{step(5, 10)}).Effects[0].Services[0].IsIncomplete; got != want {
+			t.Errorf("%s: IsIncomplete = %v, want %v", text, got, want)
+		}
+	}
+}

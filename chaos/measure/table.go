@@ -36,6 +36,9 @@ func (e Effect) Rows() (rows [][]string) {
 				label = s.Label
 			case experiment.PeriodDuring:
 				recovery = s.Recovery.String()
+				if s.IsIncomplete {
+					recovery = "unknown: the edges cannot see all errors and delays"
+				}
 			}
 			row := append([]string{label, string(period)}, s.Periods[period].cells()...)
 			rows = append(rows, append(row, recovery))

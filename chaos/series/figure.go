@@ -110,7 +110,7 @@ func readingsOf(probes []verdict.Probe, summary measure.Summary) []Reading {
 	}
 	for _, effect := range summary.Effects {
 		for _, service := range effect.Services {
-			if !effect.IsBackground {
+			if !effect.IsBackground && !service.IsIncomplete {
 				l.addRecovery(effect, service)
 				l.addPeriod(service, experiment.PeriodDuring, ordinary)
 				l.addPeriod(service, experiment.PeriodAfter, detail)

@@ -238,6 +238,9 @@ func isProcessFault(l history.Line) bool {
 	return err != nil || f.Kind == fault.Process
 }
 
+// CanActUnseen reports whether the fault of a history line can stop or delay requests before an edge sees them.
+func CanActUnseen(l history.Line) bool { return len(edgesWithUnseenFailures(l)) > 0 }
+
 // edgesWithUnseenFailures returns the edges whose clients a fault can affect without the edge noticing. An empty name
 // means all edges.
 func edgesWithUnseenFailures(l history.Line) (edges []string) {

@@ -67,7 +67,7 @@ func describeMeasurement(r *runner.Run) string {
 	case p.Staleness.Of == experiment.Revoked:
 		return "revoked access kept working for " + value
 	}
-	return fmt.Sprintf("the %s staleness of %s was %s", nameOfQuantile(p.Staleness.Quantile), p.Staleness.Of, value)
+	return fmt.Sprintf("the bound on the %s staleness of %s was %s", nameOfQuantile(p.Staleness.Quantile), p.Staleness.Of, value)
 }
 
 // describePeriod continues the clause of describeMeasurement with the part of the run that was measured.

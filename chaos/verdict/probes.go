@@ -57,9 +57,13 @@ func hasDeviated(r *runner.Run) bool { return r.ToleranceMet != nil && !*r.Toler
 func missedDuringFault(r *runner.Run) bool { return r.MissedDuring != nil }
 
 // addProbes lists the probes, and adds a sentence for each probe whose pass hides the effect of a fault.
-func (o *Outcome) addProbes(j *runner.Journal, guarantees []check.Verdict) {
+func (o *Outcome) addProbes(j *runner.Journal, guarantees []check.Verdict, traffic trafficVerdict) {
 	for _, r := range decisiveRuns(j) {
 		probe := probeOf(r, guarantees)
+		if len(traffic.findings) > 0 && probe.Result == Held && slices.Contains(trafficProbes(j), r) {
+			// The edges may have missed errors or delays.
+			probe.Result = NotChecked
+		}
 		o.Probes = append(o.Probes, probe)
 		if probe.Result == HeldOnlyOverall {
 			o.Sentence += fmt.Sprintf(" The probe %q missed its tolerance during the step %q, with %s; to fail such a run, add period: during.",

@@ -205,7 +205,7 @@ func ComputeOutcome(e *experiment.Experiment, j *runner.Journal, guarantees []ch
 	result := evidenceOf(e, j, all, traffic, cfg)
 	result.Accept(cfg.Accept)
 	out := summarizeFindings(all, result)
-	out.addProbes(j, guarantees)
+	out.addProbes(j, guarantees, traffic)
 	out.Warnings = cfg.Warnings
 	out.Cluster = cfg.Cluster
 	if cfg.Running {
