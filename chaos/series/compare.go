@@ -65,6 +65,9 @@ func (s *Series) SummarizeAgainst(baseline *Series, main string, maxWorse *float
 	}
 	summary := s.Summarize(main)
 	summary.compare(baseline, maxWorse)
+	if baseline.Title != s.Title {
+		summary.Sentence += fmt.Sprintf(" The baseline is another experiment, %q.", baseline.Title)
+	}
 	return summary
 }
 
@@ -127,6 +130,8 @@ func differenceOf(f Figure, value string, before, after []Reading) Difference {
 		return d
 	}
 	i := estimate.Difference(valuesOf(before), valuesOf(after))
+	i.Low = estimate.Difference(f.upperBounds(before), valuesOf(after)).Low
+	i.High = estimate.Difference(valuesOf(before), f.upperBounds(after)).High
 	d.Interval = &i
 	switch {
 	case i.Low > 0 && i.Center > f.Resolution:
@@ -138,6 +143,17 @@ func differenceOf(f Figure, value string, before, after []Reading) Difference {
 		d.Change = Same
 	}
 	return d
+}
+
+// upperBounds returns the values of readings, with the resolution in place of each time that was too short to observe.
+func (f Figure) upperBounds(readings []Reading) []float64 {
+	values := valuesOf(readings)
+	for i, value := range values {
+		if value == 0 && f.Unit == Milliseconds {
+			values[i] = f.Resolution
+		}
+	}
+	return values
 }
 
 func (s *Summary) checkLimit(gate *evidence.Requirement, d Difference, isRequired bool) {

@@ -45,7 +45,7 @@ func (s *Summary) Write(dir string) error {
 // records returns a heading, and a record for each figure and value.
 func (s *Summary) records() [][]string {
 	number := func(value float64) string { return strconv.FormatFloat(value, 'f', -1, 32) }
-	records := [][]string{{"figure", "unit", "value", "median", "min", "max", "runs", "lower_bounds", "failed_runs"}}
+	records := [][]string{{"figure", "unit", "value", "median", "min", "max", "runs", "lower_bounds", "failed_runs", "resolution"}}
 	for _, row := range s.Rows {
 		for _, c := range row.Cells {
 			if c.Runs == 0 {
@@ -55,7 +55,7 @@ func (s *Summary) records() [][]string {
 			records = append(records, []string{
 				withoutFormula(row.Name), string(row.Unit), withoutFormula(c.Value),
 				number(c.Median), number(c.Min), number(c.Max),
-				strconv.Itoa(c.Runs), strconv.Itoa(c.LowerBounds), strconv.Itoa(failed),
+				strconv.Itoa(c.Runs), strconv.Itoa(c.LowerBounds), strconv.Itoa(failed), number(row.Resolution),
 			})
 		}
 	}

@@ -50,7 +50,7 @@ func TestSummary(t *testing.T) {
 	if err := summary.Write(dir); err != nil {
 		t.Fatal(err)
 	}
-	const want = "failover,ms,1s,104,101,109,3,0,0\nfailover,ms,2s,204,201,209,3,0,1\nfailover,ms,'=3,304,301,309,3,0,3\n"
+	const want = "failover,ms,1s,104,101,109,3,0,0,10\nfailover,ms,2s,204,201,209,3,0,1,10\nfailover,ms,'=3,304,301,309,3,0,3,10\n"
 	if got, err := os.ReadFile(filepath.Join(dir, csvFile)); err != nil || !strings.HasSuffix(string(got), want) {
 		t.Errorf("got %s, %v; want %s", got, err, want)
 	}
@@ -101,5 +101,12 @@ func TestGate(t *testing.T) {
 		if got[test.want] < test.atLeast {
 			t.Errorf("%s: got %v, want %v at least %d times", test.name, got, test.want, test.atLeast)
 		}
+	}
+}
+
+func TestUnobservedTimeIsNotZero(t *testing.T) {
+	before, after := slices.Repeat(runWith(0).Figures, 5), slices.Repeat(runWith(12).Figures, 5)
+	if i := differenceOf(before[0].Figure, "", before, after).Interval; i.Low != 2 || i.High != 12 {
+		t.Errorf("from under 10 to 12 is %+v, want 2 to 12", i)
 	}
 }

@@ -84,7 +84,11 @@ func (s *Summary) DifferenceTable() [][]string {
 		if s.Varied != "" {
 			name += ", " + s.Label(d.Value)
 		}
-		table = append(table, []string{name, d.format(d.Baseline), d.format(d.Median), d.describeInterval(), string(d.Change)})
+		change := string(d.Change)
+		if d.Change == Same {
+			change += ", within " + d.Unit.Format(d.Resolution)
+		}
+		table = append(table, []string{name, d.format(d.Baseline), d.format(d.Median), d.describeInterval(), change})
 	}
 	return table
 }

@@ -161,9 +161,11 @@ func (c *runCmd) Validate() error {
 	case c.File == "" && len(c.Fault) == 0:
 		return errors.New("name an experiment (see postern chaos list), or a fault with --fault")
 	case c.File != "" && len(c.Fault) > 0:
-		return errors.New("--fault replaces the experiment's file; if a fault has several words, put it in quotes")
+		return fmt.Errorf("%q: --fault replaces the experiment's file; put a fault or a list that contains spaces in quotes", c.File)
 	case c.For < verdict.Brief:
 		return fmt.Errorf("--for %v: a fault must last for at least a second", c.For)
+	case c.MaxWorse != nil && *c.MaxWorse > 0 && *c.MaxWorse < 1:
+		return fmt.Errorf("--max-worse %g: must be 0, or a percentage of at least 1, such as 25%%", *c.MaxWorse)
 	case c.MaxWorse != nil && c.Baseline == "":
 		return errors.New("--max-worse needs --baseline")
 	}
