@@ -184,12 +184,12 @@ const (
 
 // retryUntilWritten repeats a failed write until it succeeds or the node stops.
 func (l *watchedLog) retryUntilWritten(err error, write func() error) error {
-	for ; err != nil; err = write() {
-		if !l.waitToRetry(err) {
-			return err
+	for err != nil && l.waitToRetry(err) {
+		if err = write(); err == nil {
+			l.disk.clearWriteError()
 		}
 	}
-	return nil
+	return err
 }
 
 // waitToRetry waits before a failed write is repeated. It returns false if the node stops.

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
 )
 
@@ -23,4 +24,24 @@ func TestFileErrorExpires(t *testing.T) {
 			t.Errorf("the error has not expired: %v", err)
 		}
 	})
+}
+
+// In an idle cluster, a follower would otherwise stay unready after its disk has recovered.
+func TestOtherWritesClearLogError(t *testing.T) {
+	d := &diskHealth{errors: prometheus.NewCounter(prometheus.CounterOpts{Name: "errors"})}
+	if err := newWatchedLog(nil, nil, d).retryUntilWritten(syscall.EIO, func() error { return nil }); err != nil || d.err() != nil {
+		t.Errorf("after a successful retry, the errors are %v and %v", err, d.err())
+	}
+	d.recordWriteError(syscall.EIO)
+	store, err := newTrackedSnapshotStore(raft.NewInmemSnapshotStore(), &boundedLog{}, 1, d)
+	if err != nil {
+		t.Fatal(err)
+	}
+	sink, err := store.Create(1, 1, 1, raft.Configuration{}, 1, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := sink.Close(); err != nil || d.err() != nil {
+		t.Errorf("after a snapshot, the errors are %v and %v", err, d.err())
+	}
 }

@@ -196,7 +196,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	}
 	bounded := newBoundedLog(log)
 	bounded.preempt = n.cfg.Preempt
-	kept, err := newTrackedSnapshotStore(store, bounded, n.cfg.SnapshotBytes, n.disk.recordFileError)
+	kept, err := newTrackedSnapshotStore(store, bounded, n.cfg.SnapshotBytes, n.disk)
 	if err != nil {
 		return errors.Join(err, n.gate.Close())
 	}

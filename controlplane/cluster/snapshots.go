@@ -16,12 +16,11 @@ type trackedSnapshotStore struct {
 	log *boundedLog
 	// minThreshold is the minimum growth of the log, in bytes, between two snapshots (Config.SnapshotBytes).
 	minThreshold int64
-	// onWriteError is called for each failed write.
-	onWriteError func(error)
+	disk         *diskHealth
 }
 
-func newTrackedSnapshotStore(inner raft.SnapshotStore, log *boundedLog, least int64, fault func(error)) (*trackedSnapshotStore, error) {
-	s := &trackedSnapshotStore{SnapshotStore: inner, log: log, minThreshold: least, onWriteError: fault}
+func newTrackedSnapshotStore(inner raft.SnapshotStore, log *boundedLog, least int64, disk *diskHealth) (*trackedSnapshotStore, error) {
+	s := &trackedSnapshotStore{SnapshotStore: inner, log: log, minThreshold: least, disk: disk}
 	log.listSnapshots = s.List
 	kept, err := s.List()
 	if err != nil {
@@ -51,7 +50,7 @@ func (s *trackedSnapshotStore) Create(
 	before := s.log.bytesSinceSnapshot.Load()
 	sink, err := s.SnapshotStore.Create(version, index, term, configuration, configurationIndex, t)
 	if err != nil {
-		s.onWriteError(err)
+		s.disk.recordFileError(err)
 		return nil, err
 	}
 	return &countedSink{SnapshotSink: sink, store: s, logBytesAtStart: before}, nil
@@ -74,7 +73,7 @@ func (c *countedSink) Write(b []byte) (int, error) {
 	n, err := c.SnapshotSink.Write(b)
 	c.size += int64(n)
 	if err != nil {
-		c.store.onWriteError(err)
+		c.store.disk.recordFileError(err)
 	}
 	return n, err
 }
@@ -87,9 +86,11 @@ func (c *countedSink) Close() error {
 	}
 	c.closed = true
 	if err != nil {
-		c.store.onWriteError(err)
+		c.store.disk.recordFileError(err)
 		return err
 	}
+	// A follower that catches up from a snapshot may have no entry to write, which would show that its disk works again.
+	c.store.disk.clearWriteError()
 	c.store.updateThreshold(c.size)
 	c.store.log.bytesSinceSnapshot.Add(-c.logBytesAtStart)
 	return nil
