@@ -224,7 +224,7 @@ func (silent) RecordFinalState(context.Context) error                { return er
 func TestNobodyAnswersAtTheEnd(t *testing.T) {
 	var j runner.Journal
 	e := &experiment.Experiment{}
-	session := Session{Steps: runner.Config{Experiment: e}, RestartFollower: silent{}.RestartFollower}
+	session := Session{Observer: NewObserver(nil), Steps: runner.Config{Experiment: e}, RestartFollower: silent{}.RestartFollower}
 	session.recordFinalState(t.Context(), silent{}, &j)
 	got := verdict.ComputeOutcome(e, &j, nil, verdict.Config{})
 	if want := `The program "the control plane" failed: no node answered at the end: connection refused.`; got.ExitCode != 1 || got.Sentence != want {

@@ -188,7 +188,7 @@ runtime:
 		`22:36: fault "link leader cut": a link has two ends, such as n1 n2`,
 		`23:3: the activity has no type: action or probe`,
 		`24:38: cluster "explode leader": must be kill, pause, resume, restart, start, transfer, try-transfer, add or remove, and whom, such as ` + "`kill leader`",
-		`24:13: a provider of type postern must have one of fault, cluster, program, guarantee, latency, errors, staleness and recovery`,
+		`24:13: a provider of type postern must have one of fault, cluster, program, guarantee, latency, errors, staleness, association and recovery`,
 		`25:8: no activity has the name "nobody"`,
 		`26:44: "leeder": members of a cluster are called n1, edge1 or dns1; roles are leader, followers, edges and others`,
 		"29:37: error parsing regexp: missing closing ): `(`",

@@ -33,7 +33,11 @@ import (
 type oneNode struct{ leads bool }
 
 func (o *oneNode) Peers(context.Context) ([]*adminv1.Node, error) {
-	return []*adminv1.Node{{Id: "n1", Role: "leader", Reachable: true}}, nil
+	role := "follower"
+	if o.leads {
+		role = "leader"
+	}
+	return []*adminv1.Node{{Id: "n1", Role: role, Reachable: true}}, nil
 }
 func (o *oneNode) Certificates(context.Context) ([]*adminv1.HeldCertificates, error) {
 	return nil, nil
