@@ -54,12 +54,7 @@ func (n *Node) maybeCampaignEarly(ctx context.Context, r *raft.Raft, t *transpor
 				before = []any{"before", NameOf(leader)}
 			}
 			n.cfg.Logger.Info("there is no leader; starting an election before the timeout", before...)
-			// The node's own address may be slow to reach, or closed, so the request bypasses the network.
-			request := &raft.TimeoutNowRequest{RPCHeader: n.rpcHeader()}
-			select {
-			case t.requests <- raft.RPC{Command: request, RespChan: make(chan raft.RPCResponse, 1)}:
-			case <-ctx.Done():
-			}
+			n.campaign(ctx, t)
 			return
 		}
 		select {
@@ -67,6 +62,20 @@ func (n *Node) maybeCampaignEarly(ctx context.Context, r *raft.Raft, t *transpor
 			return
 		case <-time.After(max(10*time.Millisecond, n.cfg.MinPollInterval)):
 		}
+	}
+}
+
+// campaign makes this node a candidate. The node's own address may be slow to reach, or closed, so the request bypasses the network.
+func (n *Node) campaign(ctx context.Context, t *transport) {
+	response := make(chan raft.RPCResponse, 1)
+	select {
+	case t.requests <- raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: n.rpcHeader()}, RespChan: response}:
+	case <-ctx.Done():
+	}
+	// Until raft responds, the next closed connection would start a second election, which deposes the winner of the first.
+	select {
+	case <-response:
+	case <-ctx.Done():
 	}
 }
 
