@@ -10,7 +10,9 @@ import (
 // ShownRows returns the figures for people, without those that no run could tell from zero.
 func (s *Summary) ShownRows() (rows []Row) {
 	for i, row := range s.Rows {
-		isNoticeable := slices.ContainsFunc(row.Cells, func(c Cell) bool { return c.Max > row.Resolution || c.Max > 0 && row.Unit == Percent })
+		isNoticeable := slices.ContainsFunc(row.Cells, func(c Cell) bool {
+			return c.Max > row.Resolution || c.Max > 0 && row.Unit == Percent
+		})
 		if i == 0 || row.Prominence == asked || row.Name == writesStopped || isNoticeable {
 			rows = append(rows, row)
 		}

@@ -184,7 +184,8 @@ func printSeries(w io.Writer, s *series.Summary) {
 		}
 		bars := [][]string{{s.Varied, main.Name, ""}}
 		for _, cell := range main.Cells {
-			bars = append(bars, []string{cell.Value, main.Describe(cell), strings.Repeat("█", int(math.Ceil(barWidth*cell.Median/highest)))})
+			bar := strings.Repeat("█", int(math.Ceil(barWidth*cell.Median/highest)))
+			bars = append(bars, []string{cell.Value, main.Describe(cell), bar})
 		}
 		printTableUnlessEmpty(w, bars)
 	}
