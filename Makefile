@@ -12,6 +12,8 @@ DOCUMENTS ?= 1250000
 BENCHFLAGS ?=
 # Flags for the comparison of policy engines, which -help lists.
 BENCHPOLICY ?=
+# Flags for the search for slow policies, which -help lists.
+POLICYSEARCH ?=
 # Flags for the comparison of DNS servers.
 BENCHDNS ?=
 # Flags for the comparison of clusters.
@@ -194,6 +196,10 @@ bench-edge: ## an edge beside a bare server, and signed requests beside unsigned
 .PHONY: bench-policy
 bench-policy: ## the policy engine beside hand-written Go and other engines, about three minutes
 	cd test/bench/policy && $(GO) run . $(BENCHPOLICY)
+
+.PHONY: bench-policy-search
+bench-policy-search: ## the slowest decisions among generated policies and AWS's managed policies
+	$(GO) run ./test/bench/policysearch $(POLICYSEARCH)
 
 .PHONY: bench-dns
 bench-dns: ## the authorities beside CoreDNS, Knot and a bare server, and simulations, about three minutes; needs dnsperf
