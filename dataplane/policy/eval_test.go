@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/netip"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -24,6 +25,7 @@ import (
 var (
 	documents = flag.Uint64("documents", 2500, "how many generated policies to compare, each with 8 requests; -short compares a quarter")
 	firstSeed = flag.Uint64("seed", 0, "seed of the first of them")
+	families  = flag.Uint64("families", 4, "one in this many policies is a policytest.Family, which reaches the indexes")
 )
 
 // TestAgainstReference compares Eval, unbound and bound, with the reference evaluator on generated policies
@@ -74,14 +76,23 @@ func FuzzEval(f *testing.F) {
 func compareSeed(t *testing.T, seed uint64, effects map[policy.Effect]int) {
 	t.Helper()
 	g := policytest.New(seed)
-	doc := g.Document()
+	var doc []byte
+	var reused *reusedRequest
 	query := g.AnyQuery
-	switch statements := 60 + int(seed/64%100); seed % 64 { // enough for more than one batch of them
-	case 63:
+	statements := 60 + int(seed/64%100) // enough for more than one batch of them
+	switch {
+	case seed%*families == 0:
+		family := g.Family()
+		doc = family.Document
+		query = family.Query
+		reused = &reusedRequest{}
+	case seed%64 == 63:
 		doc = g.LargeDocument(statements)
-	case 31:
+	case seed%64 == 31:
 		doc = g.CrowdDocument(statements)
 		query = func() *policy.Query { return g.CrowdQuery(statements) }
+	default:
+		doc = g.Document()
 	}
 	parsed, err := policy.Parse(doc)
 	if err != nil {
@@ -119,7 +130,61 @@ func compareSeed(t *testing.T, seed uint64, effects map[policy.Effect]int) {
 		if bound := prog.Bind(known).Eval(r); bound != want {
 			t.Errorf("seed %d: Eval of the bound program gives %+v, the reference %+v\nknown: %+v\n%s\n%+v", seed, bound, want, known, doc, q)
 		}
+		if reused == nil {
+			continue
+		}
+		if err := reused.changeTo(q); err != nil {
+			t.Errorf("seed %d: %v", seed, err)
+			return
+		}
+		if got := prog.Eval(&reused.Request); got != want {
+			t.Errorf("seed %d: Eval of a reused request gives %+v, the reference %+v\n%s\n%+v", seed, got, want, doc, q)
+		}
 	}
+}
+
+// reusedRequest is a Request that changes between evaluations without a Reset, which reveals stale cached values.
+type reusedRequest struct {
+	policy.Request
+	previous policy.Query
+}
+
+// changeTo applies a query of a policytest.Family. It calls setters only for changed keys, because a setter might
+// clear a cache that an assignment to a field leaves stale.
+func (r *reusedRequest) changeTo(q *policy.Query) error {
+	requests, err := policytest.Requests([]*policy.Query{q})
+	if err != nil {
+		return err
+	}
+	fresh := requests[0]
+	changed := func(key policy.Key) bool {
+		return !slices.Equal(q.Context[key.String()], r.previous.Context[key.String()])
+	}
+	newCaller := q.Principal != r.previous.Principal || changed(policy.KeyPrincipalARN)
+	if newCaller {
+		r.SetPrincipal(fresh.Principal)
+	}
+	for key := range policy.KeyPrincipalARN + 1 {
+		values, given := q.Context[key.String()]
+		switch {
+		case !changed(key) && !newCaller:
+		case key == policy.KeyCurrentTime && !fresh.Time.IsZero():
+			if r.Time.IsZero() {
+				r.Unset(key)
+			}
+		case given:
+			r.SetContext(key.String(), values...)
+		case key != policy.KeyPrincipalARN:
+			r.Unset(key)
+		}
+	}
+	r.Principal = fresh.Principal
+	r.Action = fresh.Action
+	r.Resource = append(r.Resource[:0], fresh.Resource...)
+	r.Time = fresh.Time
+	r.Extra = fresh.Extra
+	r.previous = *q
+	return nil
 }
 
 const casesPerDocument = 8

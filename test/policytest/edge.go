@@ -34,9 +34,29 @@ func Requests(queries []*policy.Query) ([]*policy.Request, error) {
 		if a, err := netip.ParseAddr(one(q, policy.KeyVpcSourceIP)); err == nil {
 			r.SetAddr(policy.KeyVpcSourceIP, a)
 		}
+		moveToPrincipal(r)
 		out[i] = r
 	}
 	return out, nil
+}
+
+// moveToPrincipal moves a signed request's tags and organization paths from Extra to its Principal.
+func moveToPrincipal(r *policy.Request) {
+	if r.Principal == nil || r.Extra == nil {
+		return
+	}
+	r.Principal.Tags = map[string]string{}
+	for key, values := range r.Extra {
+		if tag, ok := strings.CutPrefix(key, "aws:principaltag/"); ok && len(values) == 1 {
+			r.Principal.Tags[tag] = values[0]
+			delete(r.Extra, key)
+		}
+	}
+	r.Principal.OrgPaths = r.Extra["aws:principalorgpaths"]
+	delete(r.Extra, "aws:principalorgpaths")
+	if len(r.Extra) == 0 {
+		r.Extra = nil
+	}
 }
 
 // one returns the single value of a key, or "" if the key is absent.

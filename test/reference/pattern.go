@@ -2,6 +2,7 @@ package reference
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 )
@@ -20,7 +21,7 @@ func characters(s string) []string { return strings.Split(s, "") }
 // wildcards returns the pattern for text with the wildcards * and ?, and
 // without variables.
 func wildcards(s string) []character {
-	var out []character
+	out := make([]character, 0, len(s))
 	for _, c := range characters(s) {
 		out = append(out, character{star: c == "*", one: c == "?", text: c})
 	}
@@ -28,7 +29,7 @@ func wildcards(s string) []character {
 }
 
 func literal(s string, inserted bool) []character {
-	var out []character
+	out := make([]character, 0, len(s))
 	for _, c := range characters(s) {
 		out = append(out, character{text: c, inserted: inserted})
 	}
@@ -100,25 +101,36 @@ func (e *evaluation) pattern(s string, wild bool) ([]character, bool) {
 
 // split splits a pattern at its first five colons.
 func split(p []character) [][]character {
-	parts := [][]character{nil}
-	for _, c := range p {
-		if c.text == ":" && !c.inserted && len(parts) < 6 {
-			parts = append(parts, nil)
-			continue
+	var parts [][]character
+	start := 0
+	for i, c := range p {
+		if c.text == ":" && !c.inserted && len(parts) < 5 {
+			parts = append(parts, p[start:i])
+			start = i + 1
 		}
-		parts[len(parts)-1] = append(parts[len(parts)-1], c)
 	}
-	return parts
+	return append(parts, p[start:])
 }
 
 // glob reports whether text matches the pattern. After each character of the
 // pattern, matched holds which prefixes of text match the pattern so far.
 func glob(p []character, text string) bool {
 	s := characters(text)
+	// Before the first star, each character of the pattern has only one position to match.
+	for len(p) > 0 && !p[0].star {
+		if len(s) == 0 || !p[0].one && p[0].text != s[0] {
+			return false
+		}
+		p, s = p[1:], s[1:]
+	}
 	matched := make([]bool, len(s)+1)
 	matched[0] = true
+	next := make([]bool, len(s)+1)
 	for _, c := range p {
-		next := make([]bool, len(s)+1)
+		if !slices.Contains(matched, true) {
+			return false
+		}
+		clear(next)
 		for i := range next {
 			switch {
 			case c.star:
@@ -127,7 +139,7 @@ func glob(p []character, text string) bool {
 				next[i] = matched[i-1]
 			}
 		}
-		matched = next
+		matched, next = next, matched
 	}
 	return matched[len(s)]
 }

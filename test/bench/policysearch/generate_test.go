@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/posternhq/postern/dataplane/policy"
+	"github.com/posternhq/postern/test/policytest"
 )
 
 // TestFormsMatchTheirOwnEntries guards against rows that are fast because their patterns match nothing or everything.
@@ -20,7 +21,7 @@ func TestFormsMatchTheirOwnEntries(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", f.name, err)
 		}
-		requests, err := in.requests()
+		requests, err := policytest.Requests(in.queries)
 		if err != nil {
 			t.Fatalf("%s: %v", f.name, err)
 		}

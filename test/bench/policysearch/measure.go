@@ -5,7 +5,6 @@ import (
 	"math"
 	"math/rand/v2"
 	"runtime"
-	"strings"
 	"time"
 
 	"github.com/posternhq/postern/dataplane/policy"
@@ -61,33 +60,10 @@ func (in input) compile() (*policy.Program, error) {
 	return program.Bind(policytest.Known(in.queries[0])), nil
 }
 
-// requests converts the queries. As at an edge, the Principal holds the caller's tags and organization paths.
-func (in input) requests() ([]*policy.Request, error) {
-	requests, err := policytest.Requests(in.queries)
-	for _, r := range requests {
-		if r.Principal == nil {
-			continue
-		}
-		r.Principal.Tags = map[string]string{}
-		for key, values := range r.Extra {
-			if tag, ok := strings.CutPrefix(key, "aws:principaltag/"); ok {
-				r.Principal.Tags[tag] = values[0]
-				delete(r.Extra, key)
-			}
-		}
-		r.Principal.OrgPaths = r.Extra["aws:principalorgpaths"]
-		delete(r.Extra, "aws:principalorgpaths")
-		if len(r.Extra) == 0 {
-			r.Extra = nil
-		}
-	}
-	return requests, err
-}
-
 func measure(r row, seed uint64, budget time.Duration) (result, error) {
 	in := r.generate(seed)
 	out := result{name: r.name, size: len(in.document), compile: math.MaxInt64}
-	requests, err := in.requests()
+	requests, err := policytest.Requests(in.queries)
 	if err != nil {
 		return out, err
 	}
