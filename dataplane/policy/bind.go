@@ -111,10 +111,8 @@ func (p *Program) Bind(k *Known) *Program {
 	b := binder{
 		// Copy k, because looking up a key writes to the request's scratch space.
 		Known:     *k,
-		heads:     make(map[*arnHead]boundHead),
 		resources: make(map[*resourceSet]boundSet),
 	}
-	b.splitResource()
 	rules := make([]rule, 0, len(p.rules))
 	for i := range p.rules {
 		if ru := p.rules[i]; b.bindRule(&ru) {
@@ -126,39 +124,13 @@ func (p *Program) Bind(k *Known) *Program {
 
 type binder struct {
 	Known
-	// These maps cache the results of bindARNHead and bindResources. Rules that pointed to the same ARN prefix
-	// or resource set before Bind therefore still share one object afterward.
-	heads     map[*arnHead]boundHead
+	// resources caches the results of bindResources, so that rules which shared a set before Bind still share one.
 	resources map[*resourceSet]boundSet
-
-	// parts holds the parts of Known.Resource. The last part may be incomplete.
-	parts [arnParts]string
-	// completeParts is how many entries of parts are complete, rather than cut off where the known ARN prefix ends.
-	completeParts int
-	// provenHead is a placeholder pattern that skips the first five parts of a request's ARN without comparing
-	// them. Bind substitutes it for every pattern that is known to match those parts. It is nil unless
-	// Known.Resource contains all five parts.
-	provenHead *arnHead
-}
-
-type boundHead struct {
-	head  *arnHead
-	truth truth
 }
 
 type boundSet struct {
 	set   *resourceSet
 	truth truth
-}
-
-// splitResource determines which parts of the resource are known.
-func (b *binder) splitResource() {
-	parts, n := splitARN(b.Resource)
-	b.parts, b.completeParts = parts, n-1
-	if n == arnParts {
-		text := b.Resource[:len(b.Resource)-len(parts[arnColon])]
-		b.provenHead = &arnHead{exact: true, proven: true, text: text, parts: matchAllHeadParts}
-	}
 }
 
 // bindRule simplifies a rule by removing the tests that every request described by b.Known passes. It returns
@@ -187,12 +159,11 @@ func (b *binder) bindRule(ru *rule) bool {
 		}
 		ru.setResources(bound.set)
 	}
-	var left []condition
-	for i := range ru.conditions {
-		c := &ru.conditions[i]
+	var left []*condition
+	for _, c := range ru.conditions {
 		switch {
 		case !b.canEvaluate(c):
-			left = append(left, *c)
+			left = append(left, c)
 		case !c.holds(&b.request):
 			return false
 		}
@@ -210,13 +181,6 @@ func (b *binder) canEvaluate(c *condition) bool {
 	for i := range c.patterns {
 		if !b.knowsVariables(&c.patterns[i]) {
 			return false
-		}
-	}
-	for i := range c.arns {
-		for j := range c.arns[i] {
-			if !b.knowsVariables(&c.arns[i][j]) {
-				return false
-			}
 		}
 	}
 	return true
@@ -238,6 +202,9 @@ func (b *binder) knowsKey(k *keyRef) bool {
 }
 
 func (b *binder) knowsVariables(p *pattern) bool {
+	if p.head != nil && slices.ContainsFunc(p.head.parts, func(part arnHeadPart) bool { return !b.knowsVariables(&part.pattern) }) {
+		return false
+	}
 	for i := range p.tokens {
 		if t := &p.tokens[i]; t.kind == tokenVar && !b.knowsKey(&t.key) {
 			return false
@@ -250,80 +217,68 @@ func (b *binder) knowsVariables(p *pattern) bool {
 // request, or a nil set if the result is already known.
 func (b *binder) bindResources(s *resourceSet) boundSet {
 	left := &resourceSet{negated: s.negated}
+	changed := false
 	for i := range s.patterns {
 		p := s.patterns[i]
-		switch t := b.bindResource(&p); t {
+		switch b.bindResource(&p) {
 		case yes:
-			return boundSet{nil, t.negateIf(s.negated)}
+			return boundSet{nil, yes.negateIf(s.negated)}
+		case no:
+			changed = true
 		case unknown:
-			left.patterns = append(left.patterns, p)
+			changed = changed || p.head != s.patterns[i].head
+			left.add(p, p.source)
 		}
 	}
-	if len(left.patterns) == 0 {
+	switch {
+	case len(left.patterns) == 0:
 		return boundSet{nil, no.negateIf(s.negated)}
+	case !changed:
+		return boundSet{s, unknown}
 	}
-	left.initFastPaths()
+	left.buildIndex()
 	return boundSet{left, unknown}
 }
 
-// bindResource specializes a resource pattern: it drops the parts that are known to match, and returns
-// whether the pattern matches always, never or only sometimes.
-func (b *binder) bindResource(p *resourcePattern) truth {
-	switch {
-	case p.never:
-		return no
-	case p.short:
-		if b.completeParts > servicePart && b.parts[servicePart] != invokeService {
+// bindResource returns whether a resource pattern matches always, never or only sometimes. If the known prefix of the
+// requests' ARNs matches the pattern's head, it replaces the head with that literal text.
+func (b *binder) bindResource(p *pattern) truth {
+	known := b.Resource
+	if p.head != nil {
+		switch n := p.head.matchLength(known, nil); {
+		case n >= 0:
+			p.prefix = known[:n] + p.prefix
+			p.head = nil
+		case p.head.excludesPrefix(known):
 			return no
-		}
-		if _, rest, slash := strings.Cut(b.parts[arnColon], "/"); slash {
-			return b.matchPathPrefix(&p.path, rest)
-		}
-		return unknown
-	case p.head == nil:
-		return yes
-	}
-	bound, ok := b.heads[p.head]
-	if !ok {
-		bound = b.bindARNHead(p.head)
-		b.heads[p.head] = bound
-	}
-	p.head = bound.head
-	switch bound.truth {
-	case yes:
-		return b.matchPathPrefix(&p.path, b.parts[arnColon])
-	case no:
-		return no
-	}
-	return unknown
-}
-
-// bindARNHead evaluates the first five parts of an ARN pattern against the known prefix of the requests' ARNs.
-// If they match, it replaces them with b.provenHead, a placeholder that skips the comparison.
-func (b *binder) bindARNHead(h *arnHead) boundHead {
-	for i := range min(b.completeParts, arnColon) {
-		if !h.parts[i].match(b.parts[i], nil) {
-			return boundHead{h, no}
+		default:
+			return unknown
 		}
 	}
-	if b.provenHead != nil {
-		return boundHead{b.provenHead, yes}
-	}
-	return boundHead{h, unknown}
-}
-
-// matchPathPrefix matches the pattern for an ARN's path when only a prefix of the path, known, is available. It
-// returns yes if every path with that prefix matches, no if none does, and unknown if it cannot tell.
-func (b *binder) matchPathPrefix(p *pattern, known string) truth {
-	lead := p.literalPrefix()
-	n := min(len(lead), len(known))
 	switch {
-	case p.matchesEverything():
-		return yes
-	case lead[:n] != known[:n], p.exact && len(lead) < len(known):
+	case diverge(p.prefix, known), p.exact && len(p.prefix) < len(known):
 		return no
-	case p.prefixOnly && len(lead) <= len(known):
+	case p.prefixOnly && len(p.prefix) <= len(known):
 		return yes
 	}
 	return unknown
+}
+
+// excludesPrefix reports whether it is certain that no ARN which begins with known matches a head without variables.
+func (h *arnHead) excludesPrefix(known string) bool {
+	rest, ok := strings.CutPrefix(known, h.prefix)
+	for i := 0; ok && i < len(h.parts); i++ {
+		var text string
+		text, rest, ok = strings.Cut(rest, string(h.parts[i].delimiter))
+		if ok && !h.parts[i].match(text, nil) {
+			return true
+		}
+	}
+	return diverge(h.prefix, known)
+}
+
+// diverge reports whether neither string is a prefix of the other.
+func diverge(a, b string) bool {
+	n := min(len(a), len(b))
+	return a[:n] != b[:n]
 }

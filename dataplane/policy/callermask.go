@@ -8,9 +8,10 @@ import (
 type principalMasks struct {
 	// everyone is a bit mask of the rules that apply to any caller.
 	everyone uint64
-	// testedSingly is a bit mask of the rules with NotPrincipal or {"Federated": "*"}. Their principals are
-	// tested one rule at a time.
+	// testedSingly is a bit mask of the rules whose principals contain a wildcard, and are tested one rule at a time.
 	testedSingly uint64
+	// negated marks the named rules that have NotPrincipal, and negatedDeny those of them that deny.
+	negated, negatedDeny uint64
 	// named is a bit mask of the rules whose Principal element lists specific callers. If there is only one
 	// such rule, sole holds its principals. Otherwise exact, roles and accounts map each listed ARN, role
 	// and account ID to a bit mask of the rules that list it.
@@ -29,11 +30,13 @@ func newPrincipalMasks(rules []rule) *principalMasks {
 		switch {
 		case ru.principals == nil || ru.principals.anyone && !ru.notPrincipal:
 			m.everyone |= bit
-		case ru.notPrincipal || ru.principals.anyFederated:
+		case ru.principals.anyone || ru.principals.anyFederated:
 			m.testedSingly |= bit
 		default:
 			m.named |= bit
 			m.sole = ru.principals
+			m.negated = setOrClearBit(m.negated, bit, ru.notPrincipal)
+			m.negatedDeny = setOrClearBit(m.negatedDeny, bit, ru.notPrincipal && ru.deny)
 		}
 	}
 	if bits.OnesCount64(m.everyone) == len(rules) {
@@ -82,7 +85,20 @@ func (m *principalMasks) matchCaller(p *Principal, rules []rule) (speaking, dele
 		}
 		delegated = m.accounts.rulesWithValue(p.Account) &^ direct
 	}
-	for rest := m.testedSingly; rest != 0; rest &= rest - 1 {
+	singly := m.testedSingly
+	if m.negated != 0 {
+		// An Allow applies if it lists the caller at no level. A Deny can exempt only a caller that it lists directly,
+		// or the root user of a listed account.
+		listed := direct | delegated
+		mayExempt := direct
+		if p.Type == TypeAccount || p.isExternal() {
+			mayExempt = listed
+		}
+		singly |= m.negatedDeny & mayExempt
+		direct = direct&^m.negated | m.negated&^listed | m.negatedDeny&^mayExempt
+		delegated &^= m.negated
+	}
+	for rest := singly; rest != 0; rest &= rest - 1 {
 		i := bits.TrailingZeros64(rest)
 		switch rules[i].matchPrincipal(p) {
 		case matchDirect:

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/posternhq/postern/dataplane/policy/prefixtrie"
 )
@@ -16,251 +15,172 @@ type condition struct {
 	op   operator
 	key  keyRef
 	cost int
-	// strings holds the values of a Binary condition, or of a string equality condition without policy
-	// variables.
+	// strings holds the values that are compared byte by byte.
 	strings stringSet
-	// patterns holds the values that have wildcards or policy variables, or that are compared ignoring
-	// case.
-	patterns []pattern
+	// patternSet holds the values that have wildcards or policy variables, or that are compared ignoring case.
+	patternSet
+	// decimals and instants are sorted.
 	decimals []decimal
 	instants []instant
 	// bools records whether false and true are among the values of a Bool or Null condition.
 	bools    [2]bool
-	arns     []arnPattern
 	networks networkSet
 }
-
-// arnPattern is a value of an Arn operator: six parts, each a pattern.
-type arnPattern [arnParts]pattern
 
 // compileCondition compiles one operator applied to one condition key. It drops values that are invalid for
 // the operator's type, such as "abc" for NumericEquals. Such values match nothing, so they satisfy a
 // negated operator.
-func compileCondition(op operator, kv *keyValues, variables bool) condition {
-	c := condition{op: op, key: newKeyRef(kv.name)}
-	variables = variables && op.family.takesVariables()
+func (c *compiler) compileCondition(op operator, kv *keyValues) *condition {
+	cond := &condition{op: op, key: newKeyRef(kv.name)}
 	for _, v := range kv.values {
-		switch op.family {
-		case familyString, familyStringLike, familyStringFold:
-			p := parsePattern(v.text, op.family == familyStringLike, variables)
-			if p.exact && op.family != familyStringFold {
-				c.strings.add(p.prefix)
-			} else {
-				c.patterns = append(c.patterns, p)
-			}
-		case familyNumeric:
-			if d, ok := parseDecimal(v.text); ok {
-				c.decimals = append(c.decimals, d)
-			}
-		case familyDate:
-			if t, ok := parseInstant(v.text); ok {
-				c.instants = append(c.instants, t)
-			}
-		case familyBool, familyNull:
-			if b := parseBool(v.text); b >= 0 {
-				c.bools[b] = true
-			} else if variables {
-				c.patterns = append(c.patterns, parsePattern(v.text, false, true))
-			}
-		case familyBinary:
-			if b, ok := parseBinary(v.text); ok {
-				c.strings.add(b)
-			}
-		case familyIP:
-			if n, ok := parseCIDR(v.text); ok {
-				c.networks.add(n)
-			}
-		case familyARN:
-			if parts, n := splitARNTokens(tokenize(v.text, true, variables)); n == arnParts {
-				var a arnPattern
-				for i := range parts {
-					a[i] = newPattern(parts[i])
-				}
-				c.arns = append(c.arns, a)
-			}
-		}
+		c.addValue(cond, v.text)
 	}
-	c.cost = 1 + 4*len(c.patterns) + 8*len(c.arns) + 2*(len(c.decimals)+len(c.instants))
+	cond.buildIndex()
+	slices.SortFunc(cond.decimals, decimal.compare)
+	slices.SortFunc(cond.instants, instant.compare)
+	cond.cost = 1 + 4*len(cond.patterns) + 2*(len(cond.decimals)+len(cond.instants))
 	if op.family == familyIP {
-		c.cost = 2
+		cond.cost = 2
 	}
-	return c
+	return cond
 }
 
-// isExactStringMatch reports whether the condition only compares with fixed strings.
-func (c *condition) isExactStringMatch() bool {
-	return c.op.set == noSet && (c.op.family == familyString || c.op.family == familyStringLike) && len(c.patterns) == 0
+func (c *compiler) addValue(cond *condition, text string) {
+	switch family := cond.op.family; family {
+	case familyString, familyStringLike:
+		cond.addStringOrPattern(parsePattern(text, family == familyStringLike, c.variables), text)
+	case familyARN:
+		if p, ok := c.compileARN(text); ok {
+			cond.addStringOrPattern(p, text)
+		}
+	case familyStringFold:
+		cond.add(parseFoldedPattern(text, c.variables), text)
+	case familyNumeric:
+		if d, ok := parseDecimal(text); ok {
+			cond.decimals = append(cond.decimals, d)
+		}
+	case familyDate:
+		if t, ok := parseInstant(text); ok {
+			cond.instants = append(cond.instants, t)
+		}
+	case familyBool, familyNull:
+		if b := parseBool(text); b >= 0 {
+			cond.bools[b] = true
+		} else if c.variables && family.takesVariables() {
+			cond.add(parseFoldedPattern(text, true), text)
+		}
+	case familyBinary:
+		if b, ok := parseBinary(text); ok {
+			cond.strings.add(b)
+		}
+	case familyIP:
+		if n, ok := parseCIDR(text); ok {
+			cond.networks.add(n)
+		}
+	}
+}
+
+func (c *condition) addStringOrPattern(p pattern, source string) {
+	if p.exact && p.head == nil {
+		c.strings.add(p.prefix)
+	} else {
+		c.add(p, source)
+	}
+}
+
+// comparesOnlyStrings reports whether all values of the condition are in c.strings.
+func (c *condition) comparesOnlyStrings() bool {
+	switch c.op.family {
+	case familyString, familyStringLike, familyARN, familyBinary:
+		return len(c.patterns) == 0
+	}
+	return false
+}
+
+// needsMemo reports whether evaluating the condition requires a memo.
+func (c *condition) needsMemo() bool {
+	switch c.op.family {
+	case familyNumeric, familyDate:
+		return true
+	case familyStringFold, familyBool:
+		return len(c.patterns) > 0
+	}
+	return c.hasVariables
 }
 
 // isCheap reports whether the condition should be tested before the resource.
 func (c *condition) isCheap() bool { return c.cost <= 2 }
 
-func sortByCost(list []condition) {
-	slices.SortStableFunc(list, func(a, b condition) int { return a.cost - b.cost })
+func sortByCost(list []*condition) {
+	slices.SortStableFunc(list, func(a, b *condition) int { return a.cost - b.cost })
 }
 
-// holds reports whether the request satisfies the condition. It handles absent keys, negation, IfExists,
-// ForAllValues and ForAnyValue, and leaves the comparison of a single value to matchesValue.
-func (c *condition) holds(r *Request) bool {
+// holds reports whether the request satisfies the condition.
+func (c *condition) holds(r *Request) bool { return c.evaluate(r, &memo{request: r}) }
+
+// holdsIfAbsent reports whether a request without the key satisfies the condition.
+func (c *condition) holdsIfAbsent() bool {
+	if c.op.family == familyNull {
+		return c.bools[1]
+	}
+	return c.op.ifExists || c.op.requiresEveryValue()
+}
+
+// evaluate is holds within an evaluation. It handles absent keys, negation, IfExists, ForAllValues and ForAnyValue, and
+// leaves the comparison of a single value to matchesValue.
+func (c *condition) evaluate(r *Request, m *memo) bool {
 	if c.op.family == familyIP && c.op.set == noSet {
 		// This is the common case: the address is already parsed.
 		if a, ok := r.lookupAddr(&c.key); ok {
 			return c.networks.contains(a) != c.op.negated
 		}
 	}
+	if c.op.family == familyDate {
+		if t, ok := r.lookupTime(&c.key); ok {
+			return holdsForAny(c.op.comparison, t, c.instants) != c.op.negated
+		}
+	}
 	f := r.lookup(&c.key)
+	every := c.op.requiresEveryValue()
 	switch {
-	case c.op.family == familyNull:
-		return f.n == 0 && c.bools[1] || f.n > 0 && c.bools[0]
-	case c.op.set == noSet:
-		if f.n == 0 {
-			return c.op.negated || c.op.ifExists
-		}
-		// The key may have several values. A positive operator such as StringEquals is true if any value
-		// matches, and a negated operator is true if none matches.
-		for i := range f.n {
-			if c.matchesValue(f.at(i), r) {
-				return !c.op.negated
-			}
-		}
-		return c.op.negated
 	case f.n == 0:
-		return c.op.set == forAllValues || c.op.ifExists
-	case f.n == 1 && f.at(0) == "":
-		// ForAllValues and ForAnyValue treat a single empty string as an empty set, which satisfies only
-		// ForAllValues. IfExists has no effect here, because the key is present.
-		return c.op.set == forAllValues
+		return c.holdsIfAbsent()
+	case c.op.family == familyNull:
+		return c.bools[0]
+	case c.op.set != noSet && f.isEmptySet():
+		// IfExists has no effect here, because the key is present.
+		return every
 	}
 	for i := range f.n {
-		satisfied := c.matchesValue(f.at(i), r) != c.op.negated
-		if satisfied != (c.op.set == forAllValues) {
-			// The first value that satisfies ForAnyValue makes it true, and the first that fails
-			// ForAllValues makes it false.
+		if satisfied := c.matchesValue(f.at(i), m) != c.op.negated; satisfied != every {
 			return satisfied
 		}
 	}
-	return c.op.set == forAllValues
+	return every
 }
 
 // matchesValue reports whether one value of the request matches any of the policy's values. It ignores negation,
 // so it treats StringNotEquals as StringEquals. A value that can't be parsed as the operator's type matches
 // nothing.
-func (c *condition) matchesValue(v string, r *Request) bool {
+func (c *condition) matchesValue(v string, m *memo) bool {
 	switch c.op.family {
-	case familyString, familyStringLike:
-		if c.strings.has(v) {
-			return true
-		}
-		for i := range c.patterns {
-			if c.patterns[i].match(v, r) {
-				return true
-			}
-		}
 	case familyStringFold:
-		for i := range c.patterns {
-			if c.patterns[i].matchFold(v, r) {
-				return true
-			}
-		}
+		table := patternTable{lists: []patternList{{&c.patternSet, allRules}}, usesIndex: c.index != nil}
+		return table.matchFold(v, m, allRules) != 0
 	case familyNumeric:
-		if d, ok := parseDecimal(v); ok {
-			for i := range c.decimals {
-				if c.op.comparison.holds(d.compare(c.decimals[i])) {
-					return true
-				}
-			}
-		}
+		d, ok := m.parseDecimal(v)
+		return ok && holdsForAny(c.op.comparison, d, c.decimals)
 	case familyDate:
-		if t, ok := parseInstant(v); ok {
-			for i := range c.instants {
-				if c.op.comparison.holds(t.compare(c.instants[i])) {
-					return true
-				}
-			}
-		}
+		t, ok := m.parseInstant(v)
+		return ok && holdsForAny(c.op.comparison, t, c.instants)
 	case familyBool:
 		b := parseBool(v)
-		if b < 0 {
-			return false
-		}
-		if c.bools[b] {
-			return true
-		}
-		for i := range c.patterns {
-			if c.patterns[i].matchFold(v, r) {
-				return true
-			}
-		}
-	case familyBinary:
-		return c.strings.has(v)
+		return b >= 0 && (c.bools[b] || c.matchEach(v, m))
 	case familyIP:
 		a, ok := parseAddr(v)
 		return ok && c.networks.contains(a)
-	case familyARN:
-		return c.matchesARN(v, r)
 	}
-	return false
-}
-
-func (c *condition) matchesARN(v string, r *Request) bool {
-	parts, n := splitARN(v)
-	if n != arnParts {
-		return false
-	}
-next:
-	for i := range c.arns {
-		for j := arnParts - 1; j >= 0; j-- {
-			if !c.arns[i][j].match(parts[j], r) {
-				continue next
-			}
-		}
-		return true
-	}
-	return false
-}
-
-// matchFold reports whether s equals the pattern, ignoring case. The pattern has no wildcards. It is a
-// single string, or a sequence of strings and policy variables that are matched in turn.
-func (p *pattern) matchFold(s string, r *Request) bool {
-	if p.tokens == nil {
-		return strings.EqualFold(s, p.prefix)
-	}
-	return matchTokensFold(p.tokens, s, r)
-}
-
-func matchTokensFold(tokens []token, s string, r *Request) bool {
-	for i := range tokens {
-		text := tokens[i].text
-		if tokens[i].kind == tokenVar {
-			var ok bool
-			if text, ok = tokens[i].resolve(r); !ok {
-				return false
-			}
-		}
-		size, ok := matchPrefixFold(s, text)
-		if !ok {
-			return false
-		}
-		s = s[size:]
-	}
-	return s == ""
-}
-
-// matchPrefixFold reports whether s starts with text, ignoring case, and returns the length of that prefix in s.
-// The length can differ from len(text), because the two cases of a letter may have different lengths in
-// UTF-8.
-func matchPrefixFold(s, text string) (int, bool) {
-	n := 0
-	for range text {
-		i := n
-		for i++; i < len(s) && s[i]&0xC0 == 0x80; i++ {
-		}
-		if n >= len(s) {
-			return 0, false
-		}
-		n = i
-	}
-	return n, strings.EqualFold(s[:n], text)
+	return c.strings.has(v) || c.matchAny(v, m)
 }
 
 // stringSet is a set of strings: a slice for a few, a map for more.

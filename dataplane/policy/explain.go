@@ -108,7 +108,7 @@ func (p *Program) Explain(r *Request) *Explanation {
 	}
 	x.doc = p.doc
 	x.full = newProgram(p.doc, compileStatements(p.doc))
-	x.compiler = compiler{variables: p.doc.supportsVariables(), heads: make(map[string]*arnHead)}
+	x.compiler = compiler{variables: p.doc.supportsVariables()}
 	x.lines = lineCounter{text: p.doc.src.text, line: 1, column: 1}
 	out.Decision = x.full.Eval(r)
 	out.Context = x.contextValues()
@@ -180,8 +180,8 @@ func (x *explainer) testElements(s *statement) []elementTest {
 	for i := range s.conditions {
 		b := &s.conditions[i]
 		for j := range b.keys {
-			c := compileCondition(b.op, &b.keys[j], x.compiler.variables)
-			out = append(out, elementTest{offset: b.keys[j].offset, holds: c.holds(x.req), condition: &c, block: b, key: &b.keys[j]})
+			c := x.compiler.compileCondition(b.op, &b.keys[j])
+			out = append(out, elementTest{offset: b.keys[j].offset, holds: c.holds(x.req), condition: c, block: b, key: &b.keys[j]})
 		}
 	}
 	sortByOffset(out)

@@ -83,6 +83,34 @@ func newRuleGroup(rules []rule) ruleGroup {
 	return g
 }
 
+// singleKey returns the value of Program.singleKey.
+func (g *ruleGroup) singleKey() *keyMask {
+	if len(g.batches) != 1 || len(g.index) > 0 || g.callers != nil {
+		return nil
+	}
+	b := &g.batches[0]
+	if b.callers != nil || b.resources != nil || len(b.keys) != 1 || b.keys[0].family == familyBool {
+		return nil
+	}
+	return &b.keys[0]
+}
+
+func (g *ruleGroup) countNamedLookups() (n int) {
+	for i := range g.index {
+		if g.index[i].key.isNamed() {
+			n++
+		}
+	}
+	for i := range g.batches {
+		for j := range g.batches[i].keys {
+			if g.batches[i].keys[j].key.isNamed() {
+				n++
+			}
+		}
+	}
+	return n
+}
+
 func newRuleBatches(rules []rule) []ruleBatch {
 	var out []ruleBatch
 	for part := range slices.Chunk(rules, batchSize) {
@@ -148,7 +176,7 @@ func newIndexBuilder(rules []rule) *indexBuilder {
 	byName := make(map[string]int)
 	for i := range rules {
 		for j := range rules[i].conditions {
-			cond := &rules[i].conditions[j]
+			cond := rules[i].conditions[j]
 			if !cond.isIndexable() {
 				continue
 			}
@@ -172,7 +200,7 @@ func newIndexBuilder(rules []rule) *indexBuilder {
 		bestKey := -1
 		bestCost := len(rules)
 		for j := range ru.conditions {
-			cond := &ru.conditions[j]
+			cond := ru.conditions[j]
 			if !cond.isIndexable() {
 				continue
 			}
@@ -194,7 +222,7 @@ func newIndexBuilder(rules []rule) *indexBuilder {
 		case callerCost > 0 && callerCost < bestCost:
 			c.indexByCaller(ru)
 		case best >= 0:
-			cond := &ru.conditions[best]
+			cond := ru.conditions[best]
 			filed := *ru
 			filed.conditions = nil
 			if len(ru.conditions) > 1 {
@@ -213,7 +241,7 @@ func newIndexBuilder(rules []rule) *indexBuilder {
 // isIndexable reports whether a rule can be indexed by this condition, which is so if the condition holds only
 // when the key has one of the listed values.
 func (c *condition) isIndexable() bool {
-	return c.isExactStringMatch() && !c.op.negated && !c.op.ifExists
+	return c.comparesOnlyStrings() && c.op.set == noSet && !c.op.negated && !c.op.ifExists
 }
 
 // principalNames yields the names in a Principal element; none for NotPrincipal or a wildcard.
@@ -250,50 +278,50 @@ func (c *indexBuilder) indexByCaller(ru *rule) {
 
 // findBestMatch returns the highest-ranking rule of the group that applies to the request (see ruleMatch), or best
 // if no rule outranks it.
-func (g *ruleGroup) findBestMatch(r *Request, invoke bool, best ruleMatch) ruleMatch {
+func (g *ruleGroup) findBestMatch(r *Request, m *memo, invoke bool, best ruleMatch) ruleMatch {
 	if g.onlyIndex != nil && r.present&g.onlyIndex.presentBit != 0 {
-		return g.onlyIndex.findBestMatchForValue(r.values[g.onlyIndex.slot], r, invoke, best)
+		return g.onlyIndex.findBestMatchForValue(r.values[g.onlyIndex.slot], r, m, invoke, best)
 	}
-	for i := range g.batches {
-		best = g.batches[i].findBestMatch(r, invoke, best)
-	}
+	best = findBestMatchInBatches(g.batches, r, m, invoke, best)
 	for i := range g.index {
-		best = g.index[i].findBestMatch(r, invoke, best)
+		if index := &g.index[i]; !m.lacks(&index.key) {
+			best = index.findBestMatch(r, m, invoke, best)
+		}
 	}
 	if r.Principal != nil && g.callers != nil {
-		best = g.callers.findBestMatch(r, invoke, best)
+		best = g.callers.findBestMatch(r, m, invoke, best)
 	}
 	return best
 }
 
-func (f *keyIndex) findBestMatch(r *Request, invoke bool, best ruleMatch) ruleMatch {
+func (f *keyIndex) findBestMatch(r *Request, m *memo, invoke bool, best ruleMatch) ruleMatch {
 	if r.present&f.presentBit != 0 {
-		return f.findBestMatchForValue(r.values[f.slot], r, invoke, best)
+		return f.findBestMatchForValue(r.values[f.slot], r, m, invoke, best)
 	}
 	values := r.lookup(&f.key)
 	for i := range values.n {
-		best = f.findBestMatchForValue(values.at(i), r, invoke, best)
+		best = f.findBestMatchForValue(values.at(i), r, m, invoke, best)
 	}
 	return best
 }
 
-func (c *callerIndex) findBestMatch(r *Request, invoke bool, best ruleMatch) ruleMatch {
+func (c *callerIndex) findBestMatch(r *Request, m *memo, invoke bool, best ruleMatch) ruleMatch {
 	p := r.Principal
-	best = c.exact.findBestMatchForValue(p.ARN, r, invoke, best)
-	best = c.accounts.findBestMatchForValue(p.Account, r, invoke, best)
+	best = c.exact.findBestMatchForValue(p.ARN, r, m, invoke, best)
+	best = c.accounts.findBestMatchForValue(p.Account, r, m, invoke, best)
 	if p.RoleARN != "" {
-		best = c.exact.findBestMatchForValue(p.RoleARN, r, invoke, best)
-		best = c.roles.findBestMatchForValue(p.RoleARN, r, invoke, best)
+		best = c.exact.findBestMatchForValue(p.RoleARN, r, m, invoke, best)
+		best = c.roles.findBestMatchForValue(p.RoleARN, r, m, invoke, best)
 	}
 	return best
 }
 
-func (f *rulesByValue) findBestMatchForValue(value string, r *Request, invoke bool, best ruleMatch) ruleMatch {
+func (f *rulesByValue) findBestMatchForValue(value string, r *Request, m *memo, invoke bool, best ruleMatch) ruleMatch {
 	if l, ok := f.one[value]; ok {
 		switch {
 		case l.order >= best.rank:
 		case !invoke:
-			if g := l.ru.matchRequest(r, invoke); g != matchNone {
+			if g := l.ru.matchRequest(r, m, invoke); g != matchNone {
 				return best.pickBetter(l.ru, g)
 			}
 		case hasPrefix(unsafeString(r.Resource), l.arnPrefix):
@@ -311,15 +339,12 @@ func (f *rulesByValue) findBestMatchForValue(value string, r *Request, invoke bo
 			// The rules are sorted by precedence, so no later rule can beat the best match either.
 			return best
 		}
-		if g := ru.matchRequest(r, invoke); g != matchNone {
+		if g := ru.matchRequest(r, m, invoke); g != matchNone {
 			best = best.pickBetter(ru, g)
 		}
 	}
 	if ok && len(rules) == 0 {
-		many := f.many[value]
-		for i := range many {
-			best = many[i].findBestMatch(r, invoke, best)
-		}
+		return findBestMatchInBatches(f.many[value], r, m, invoke, best)
 	}
 	return best
 }

@@ -107,18 +107,20 @@ func LookupKey(name string) (Key, bool) {
 // keyRef is a condition key that is resolved when a policy is compiled, so that
 // finding its value in a request takes one array access or one map lookup.
 type keyRef struct {
-	key Key
+	key  Key
+	list bool
+	hash uint16 // the result of hashName
 	// name is the condition key in lower case.
 	name string
 	tag  string // the part after aws:principaltag/, for keyTag
-	list bool
 }
 
 // keyRefsByName maps the AWS name of each Key constant to its precomputed keyRef.
 var keyRefsByName = func() map[string]keyRef {
 	m := make(map[string]keyRef, numKeys)
 	for k, name := range keyNames {
-		m[name] = keyRef{key: Key(k), name: strings.ToLower(name)}
+		lower := strings.ToLower(name)
+		m[name] = keyRef{key: Key(k), name: lower, hash: hashName(lower)}
 	}
 	return m
 }()
@@ -129,6 +131,7 @@ func newKeyRef(name string) keyRef {
 	}
 	r := keyRef{key: keyExtra, name: strings.ToLower(name)}
 	r.list = listKeys[r.name]
+	r.hash = hashName(r.name)
 	if k, ok := keysByName[r.name]; ok {
 		r.key = k
 	} else if tag, ok := strings.CutPrefix(r.name, tagPrefix); ok {
@@ -148,9 +151,5 @@ func (k *keyRef) presentBit() uint64 {
 	return 0
 }
 
-// onlyInValuesOrExtra reports whether the key's value can only be stored in Request.values or Request.Extra. If a
-// request has no value in the first and a nil Extra, such a key is absent and needs no lookup. It returns
-// false for keys with other sources, such as times, addresses and tags.
-func (k *keyRef) onlyInValuesOrExtra() bool {
-	return k.presentBit() != 0 && k.key != KeyCurrentTime && k.key != KeyEpochTime
-}
+// isNamed reports whether the key's value can only be in Request.Extra or among the principal's tags.
+func (k *keyRef) isNamed() bool { return k.key == keyExtra || k.key == keyTag }

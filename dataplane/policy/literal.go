@@ -56,6 +56,21 @@ func (d decimal) compare(e decimal) int {
 	return order
 }
 
+// truncated returns the number without its fraction, limited to 10^18.
+func (d decimal) truncated() int64 {
+	n := int64(1e18)
+	if len(d.whole) <= 18 {
+		n = 0
+		for i := range len(d.whole) {
+			n = n*10 + int64(d.whole[i]-'0')
+		}
+	}
+	if d.negative {
+		return -n
+	}
+	return n
+}
+
 // instant is a point in time; comparable by its fields.
 type instant struct {
 	seconds int64 // since 1970
@@ -76,6 +91,8 @@ func (i instant) compare(j instant) int {
 	}
 	return 0
 }
+
+func (i instant) truncated() int64 { return i.seconds }
 
 // parseInstant parses the W3C profile of ISO 8601 or Unix epoch seconds. Four
 // digits are a year, as in the profile; a partial date means its first instant.
@@ -107,7 +124,7 @@ func parseInstant(s string) (instant, bool) {
 			}
 		}
 	}
-	if !c.ok || c.s != "" || day > daysIn(year, month) {
+	if !c.ok || c.s != "" || day > 28 && day > daysIn(year, month) {
 		return instant{}, false
 	}
 	t := time.Date(year, time.Month(month), day, hour, minute, second, 0, time.UTC)

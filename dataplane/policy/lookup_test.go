@@ -66,3 +66,34 @@ func TestRanges4(t *testing.T) {
 		}
 	}
 }
+
+func TestIndexOf(t *testing.T) {
+	random := rand.New(rand.NewPCG(5, 6))
+	letters := []string{"a", "`", "\x00", "\xe1"}
+	for range 20_000 {
+		s := randomText(random, letters, 40)
+		piece := randomText(random, letters, 5) + "a"
+		if got, want := indexOf(s, piece), strings.Index(s, piece); got != want {
+			t.Fatalf("indexOf(%q, %q) = %d, want %d", s, piece, got, want)
+		}
+	}
+}
+
+// TestFoldAgreesWithEqualFold includes the neighbours of the letters in ASCII, and letters with three cases.
+func TestFoldAgreesWithEqualFold(t *testing.T) {
+	characters := strings.Split("@AZ[`az{kK\u212asS\u017fσςΣıiIİé\xff", "")
+	const padding = "Nine-Byte"
+	for at := range len(padding) {
+		for _, a := range characters {
+			for _, b := range characters {
+				s := padding[:at] + a + padding[at:]
+				other := strings.ToLower(padding[:at]) + b + padding[at:]
+				want := strings.EqualFold(s, other)
+				p := parseFoldedPattern(other, false)
+				if p.match(s, nil) != want || (foldString(s) == foldString(other)) != want {
+					t.Fatalf("%q and %q: want equal = %v", s, other, want)
+				}
+			}
+		}
+	}
+}

@@ -77,6 +77,12 @@ type operator struct {
 	set        setMode
 }
 
+// requiresEveryValue reports whether all values of a key must satisfy the operator, rather than any. Without a prefix,
+// a positive operator such as StringEquals is true if any value matches, and a negated one if none matches.
+func (op operator) requiresEveryValue() bool {
+	return op.set == forAllValues || op.set == noSet && op.negated
+}
+
 var operators = map[string]operator{
 	"StringEquals":              {family: familyString},
 	"StringNotEquals":           {family: familyString, negated: true},

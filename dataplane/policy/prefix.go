@@ -2,10 +2,17 @@ package policy
 
 import (
 	"encoding/binary"
+	"math/bits"
+	"strings"
 	"unsafe"
 )
 
-const wordSize = 8
+const (
+	wordSize = 8
+	// lowBits and highBits have the lowest and the highest bit of each byte set.
+	lowBits  = 0x0101010101010101
+	highBits = 0x8080808080808080
+)
 
 // loadUint64 returns the eight bytes of s that begin at offset i. The caller must ensure that s contains them.
 func loadUint64(s string, i int) uint64 {
@@ -22,16 +29,6 @@ func lastWord(s string) (word uint64) {
 	}
 	return word
 }
-
-// ending holds up to eight bytes with which a string must end. The zero value fits every string.
-type ending struct{ word, mask uint64 }
-
-func endingOf(suffix string) ending {
-	return ending{word: lastWord(suffix), mask: ^(^uint64(0) >> (8 * min(len(suffix), wordSize)))}
-}
-
-// fits reports whether a string may have the ending. word is the string's lastWord.
-func (e ending) fits(word uint64) bool { return word&e.mask == e.word }
 
 // hasPrefix is strings.HasPrefix for the short strings of a request. It compares two words in each step, and calls no
 // other function, so it needs fewer instructions than the runtime's comparison does below 64 bytes.
@@ -66,4 +63,32 @@ func sameString(a, b string) bool { return len(a) == len(b) && hasPrefix(a, b) }
 func hasSuffix(s, suffix string) bool {
 	at := len(s) - len(suffix)
 	return suffix == "" || at >= 0 && hasPrefix(s[at:], suffix)
+}
+
+// indexOf is strings.Index for the short strings of a request, and a piece that is not empty. It tests two bytes of the
+// piece at eight positions in each step, whereas the standard library tests one position, or stops at every slash.
+func indexOf(s, piece string) int {
+	const maxLength = 256
+	// lastStep is the first of the last eight positions at which the piece can begin.
+	lastStep := len(s) - len(piece) + 1 - wordSize
+	if lastStep < 0 || len(s) > maxLength {
+		return strings.Index(s, piece)
+	}
+	// The outer bytes of a piece are often separators, so prefer the bytes next to them.
+	first := min(len(piece)/4, 1)
+	second := len(piece) - 1 - first
+	wantFirst := uint64(piece[first]) * lowBits
+	wantSecond := uint64(piece[second]) * lowBits
+	for step := 0; ; step = min(step+wordSize, lastStep) {
+		differences := (loadUint64(s, step+first) ^ wantFirst) | (loadUint64(s, step+second) ^ wantSecond)
+		// This marks every zero byte, and possibly some bytes after one.
+		for zeros := (differences - lowBits) &^ differences & highBits; zeros != 0; zeros &= zeros - 1 {
+			if at := step + bits.TrailingZeros64(zeros)/8; hasPrefix(s[at:], piece) {
+				return at
+			}
+		}
+		if step == lastStep {
+			return -1
+		}
+	}
 }

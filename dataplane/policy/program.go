@@ -1,6 +1,9 @@
 package policy
 
-import "math/bits"
+import (
+	"math/bits"
+	"slices"
+)
 
 // Program is a compiled policy. It is immutable and safe for concurrent use.
 type Program struct {
@@ -12,10 +15,13 @@ type Program struct {
 	constant bool
 	decision Decision
 	root     ruleGroup
-	// onlyBatch and masksOnlyBatch select fast paths in Eval. onlyBatch is set if the policy has at most 64 rules, and points
-	// to the single batch that holds them. masksOnlyBatch points to the same batch if none of its rules has to be
-	// tested individually (see batch.masksOnly), and is nil otherwise.
-	onlyBatch, masksOnlyBatch *ruleBatch
+	// singleKey selects a fast path in Eval. It is set if the rules form one batch, and differ only in the strings or
+	// addresses that they require of one condition key.
+	singleKey *keyMask
+	// needsMemo is true if evaluation requires a memo. Other policies save the time to clear one.
+	needsMemo bool
+	// namedLookups is the number of lookups of tags and extra keys that an evaluation can need.
+	namedLookups int
 }
 
 // Effect is the decision of one policy.
@@ -85,12 +91,9 @@ func newProgram(d *Document, rules []rule) *Program {
 		p.constant, p.decision = true, ruleMatch{ru: &p.rules[0]}.decision()
 	default:
 		p.root = newRuleGroup(p.rules)
-		if len(p.rules) <= batchSize {
-			p.onlyBatch = &p.root.batches[0]
-			if p.onlyBatch.masksOnly {
-				p.masksOnlyBatch = p.onlyBatch
-			}
-		}
+		p.singleKey = p.root.singleKey()
+		p.namedLookups = p.root.countNamedLookups()
+		p.needsMemo = p.namedLookups > mapIterationCost || slices.ContainsFunc(p.rules, func(ru rule) bool { return ru.needsMemo() })
 	}
 	return p
 }
@@ -128,40 +131,35 @@ func (p *Program) Eval(r *Request) Decision {
 		return p.decision
 	}
 	invoke := isInvoke(r.Action)
-	b := p.masksOnlyBatch
+	k := p.singleKey
 	switch {
-	case b != nil:
-	case p.onlyBatch != nil:
-		return p.onlyBatch.findBestMatch(r, invoke, ruleMatch{rank: noMatchRank}).decision()
+	case k != nil && invoke && r.present&k.directBit != 0:
+	case p.needsMemo:
+		return p.evalWithMemo(r, invoke)
+	case len(p.rules) <= batchSize:
+		return p.root.batches[0].findBestMatch(r, nil, invoke, ruleMatch{rank: noMatchRank}).decision()
 	default:
-		return p.root.findBestMatch(r, invoke, ruleMatch{rank: noMatchRank}).decision()
+		return p.root.findBestMatch(r, nil, invoke, ruleMatch{rank: noMatchRank}).decision()
 	}
-	// Fast path: all conditions were precomputed as bit masks, with one bit per rule. Every rule whose bit
-	// survives the masks applies, provided that the shared resource pattern matches.
-	var alive uint64
-	switch k := b.singleKey; {
-	case k != nil && invoke && r.present&k.presentBit != 0:
-		alive = b.invoke & (k.values.rulesWithValue(r.values[k.slot]) ^ k.flip)
-	case b.singleNetwork != nil && invoke:
-		alive = b.invoke & b.singleNetwork.satisfiedRules(r)
-	default:
-		alive = b.matchAction(r, invoke)
-		if r.Principal == nil {
-			alive &= b.anonymous
-		} else if b.callers != nil {
-			speaking, delegated := b.callers.matchCaller(r.Principal, b.rules)
-			if delegated != 0 {
-				return b.findBestMatch(r, invoke, ruleMatch{rank: noMatchRank}).decision()
-			}
-			alive &= speaking
-		}
-		alive = b.filterByConditions(r, alive)
+	var hits uint64
+	if k.family == familyIP {
+		hits = k.networks.rulesContaining(r.addrs[k.slot])
+	} else {
+		hits = k.strings.rulesWithValue(r.values[k.slot])
 	}
-	if alive == 0 || !hasPrefix(unsafeString(r.Resource), b.arnPrefix) || b.resources != nil && !b.resources.match(r) {
+	b := &p.root.batches[0]
+	alive := b.invoke & (hits ^ k.flip)
+	if alive == 0 || !hasPrefix(unsafeString(r.Resource), b.arnPrefix) {
 		return Decision{Statement: -1}
 	}
 	ru := &b.rules[bits.TrailingZeros64(alive)]
 	return Decision{Effect: ru.effect, Statement: int(ru.statement)}
+}
+
+func (p *Program) evalWithMemo(r *Request, invoke bool) Decision {
+	m := memo{request: r}
+	m.findAbsentNames(p.namedLookups)
+	return p.root.findBestMatch(r, &m, invoke, ruleMatch{rank: noMatchRank}).decision()
 }
 
 // ruleMatch is the best applicable rule that an evaluation has found so far, together with its rank. The rule

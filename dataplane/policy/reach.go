@@ -5,7 +5,7 @@ import "slices"
 // UnreachedStatements returns the indexes of the statements whose resources match none of the requests. The requests say
 // nothing about the conditions of these statements. The cost is up to the number of statements times that of requests.
 func (d *Document) UnreachedStatements(requests []*Request) []int {
-	c := compiler{variables: d.supportsVariables(), heads: make(map[string]*arnHead)}
+	c := compiler{variables: d.supportsVariables()}
 	var unreached []int
 	for i := range d.statements {
 		resources := c.compileResources(d.statements[i].resource)

@@ -47,12 +47,11 @@ type Request struct {
 	// and organisation paths of the principal.
 	Extra map[string][]string
 
-	// These buffers hold the formatted Time and addresses, and the lower-cased Action, during an
-	// evaluation. They are part of the Request because local buffers in Eval would escape to the heap.
+	// These buffers hold the formatted Time and addresses during an evaluation.
+	// They are part of the Request because local buffers in Eval would escape to the heap.
 	iso      [32]byte
 	epoch    [24]byte
 	addrText [2][48]byte
-	action   [64]byte
 }
 
 // addrSlot returns the index of an address key in Request.addrs, -1 for all
@@ -226,6 +225,9 @@ func (f *contextValues) at(i int) string {
 	return f.one
 }
 
+// isEmptySet reports whether the value is one empty string, which ForAllValues and ForAnyValue treat as an empty set.
+func (f *contextValues) isEmptySet() bool { return f.n == 1 && f.at(0) == "" }
+
 // lookup returns the request's values for a condition key. It formats addresses and times into buffers in
 // the Request. Repeated lookups of a key write the same bytes, so earlier results stay valid.
 func (r *Request) lookup(k *keyRef) contextValues {
@@ -266,6 +268,14 @@ func (r *Request) lookup(k *keyRef) contextValues {
 	return contextValues{}
 }
 
+// lookupVariable returns the value of a key as a policy variable, which requires exactly one value.
+func (r *Request) lookupVariable(k *keyRef) (string, bool) {
+	if values := r.lookup(k); values.n == 1 && !k.list {
+		return values.at(0), true
+	}
+	return "", false
+}
+
 // lookupAddr returns the value of an address key, which was parsed when it was set,
 // so that conditions need not parse it again.
 func (r *Request) lookupAddr(k *keyRef) (netip.Addr, bool) {
@@ -273,6 +283,17 @@ func (r *Request) lookupAddr(k *keyRef) (netip.Addr, bool) {
 		return r.addrs[slot], true
 	}
 	return netip.Addr{}, false
+}
+
+// lookupTime returns the value of a key that comes from r.Time, without formatting and parsing it.
+func (r *Request) lookupTime(k *keyRef) (instant, bool) {
+	if k.key != KeyCurrentTime && k.key != KeyEpochTime || r.present&(1<<k.key) != 0 || r.Extra != nil && len(r.Extra[k.name]) > 0 {
+		return instant{}, false
+	}
+	// Outside this range the formatted time has another meaning: four digits are a year, and a year has four digits.
+	const first, year10000 = 10_000, 253_402_300_800
+	seconds := r.Time.Unix()
+	return instant{seconds: seconds}, seconds >= first && seconds < year10000
 }
 
 // unsafeString returns bytes as a string without copying them. The result is valid only

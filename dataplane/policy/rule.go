@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -26,11 +27,15 @@ type rule struct {
 	actions    *actionSet
 	resources  *resourceSet
 	// conditions is sorted so that the cheapest test comes first.
-	conditions []condition
+	conditions []*condition
 }
 
 func (ru *rule) alwaysApplies() bool {
 	return ru.principals == nil && ru.actions == nil && ru.resources == nil && len(ru.conditions) == 0
+}
+
+func (ru *rule) needsMemo() bool {
+	return ru.resources != nil && ru.resources.hasVariables || slices.ContainsFunc(ru.conditions, (*condition).needsMemo)
 }
 
 // compileStatements returns the rules of a document in the order of
@@ -39,7 +44,6 @@ func compileStatements(d *Document) []rule {
 	c := compiler{
 		variables: d.supportsVariables(),
 		actions:   make(map[string]*actionSet),
-		heads:     make(map[string]*arnHead),
 		resources: make(map[string]*resourceSet),
 	}
 	rules := make([]rule, 0, len(d.statements))
@@ -71,10 +75,10 @@ func (c *compiler) compileRule(s *statement) rule {
 	if p := s.principal; p != nil && (p.negated || !p.compiled.anyone) {
 		ru.notPrincipal, ru.principals = p.negated, &p.compiled
 	}
-	if a := compileCached(c, c.actions, s.action, compileActions); !a.matchesEverything() {
+	if a := compileCached(c, c.actions, s.action, compileActions); a.negated || !a.matchesEverything() {
 		ru.actions = a
 	}
-	if r := compileCached(c, c.resources, s.resource, c.compileResources); !r.matchesEverything() {
+	if r := compileCached(c, c.resources, s.resource, c.compileResources); r.negated || !r.matchesEverything() {
 		ru.setResources(r)
 	}
 	n := 0
@@ -82,12 +86,12 @@ func (c *compiler) compileRule(s *statement) rule {
 		n += len(s.conditions[i].keys)
 	}
 	if n > 0 {
-		ru.conditions = make([]condition, 0, n)
+		ru.conditions = make([]*condition, 0, n)
 	}
 	for i := range s.conditions {
 		b := &s.conditions[i]
 		for j := range b.keys {
-			ru.conditions = append(ru.conditions, compileCondition(b.op, &b.keys[j], c.variables))
+			ru.conditions = append(ru.conditions, c.compileCondition(b.op, &b.keys[j]))
 		}
 	}
 	sortByCost(ru.conditions)
@@ -97,9 +101,7 @@ func (c *compiler) compileRule(s *statement) rule {
 // setResources sets the resources of a rule; nil means all resources.
 func (ru *rule) setResources(s *resourceSet) {
 	ru.resources = s
-	if ru.prefixOnly = s != nil && s.prefixOnly && !s.negated; ru.prefixOnly {
-		ru.arnPrefix = s.arnPrefix
-	}
+	ru.arnPrefix, ru.prefixOnly = s.onlyPrefix()
 }
 
 // compileCached compiles an Action or Resource element, and caches the result in made. Statements with identical
@@ -121,14 +123,14 @@ func compileCached[T any](c *compiler, made map[string]*T, e *element, compile f
 
 // matchRequest evaluates all tests of a rule, cheap ones first. invoke is true if
 // the request's action is DefaultAction.
-func (ru *rule) matchRequest(r *Request, invoke bool) principalMatch {
+func (ru *rule) matchRequest(r *Request, m *memo, invoke bool) principalMatch {
 	g := ru.matchPrincipal(r.Principal)
 	if g == matchNone || ru.actions != nil && !ru.actions.match(r, invoke) {
 		return matchNone
 	}
 	tested := 0
 	for tested < len(ru.conditions) && ru.conditions[tested].isCheap() {
-		if !ru.conditions[tested].holds(r) {
+		if !ru.conditions[tested].evaluate(r, m) {
 			return matchNone
 		}
 		tested++
@@ -138,11 +140,11 @@ func (ru *rule) matchRequest(r *Request, invoke bool) principalMatch {
 		if !strings.HasPrefix(unsafeString(r.Resource), ru.arnPrefix) {
 			return matchNone
 		}
-	case ru.resources != nil && !ru.resources.match(r):
+	case ru.resources != nil && ru.resources.matchAny(unsafeString(r.Resource), m) == ru.resources.negated:
 		return matchNone
 	}
 	for ; tested < len(ru.conditions); tested++ {
-		if !ru.conditions[tested].holds(r) {
+		if !ru.conditions[tested].evaluate(r, m) {
 			return matchNone
 		}
 	}
@@ -166,48 +168,38 @@ func (ru *rule) matchPrincipal(p *Principal) principalMatch {
 	return matchDirect
 }
 
+// maxAction exceeds the length of every action of AWS.
+const maxAction = 128
+
 // actionSet is an Action or NotAction element.
 type actionSet struct {
 	negated bool
-	// patterns holds the element's action patterns in lower case.
-	patterns []pattern
+	// patternSet holds the element's action patterns in lower case.
+	patternSet
 	// invoke is the precomputed result of matching execute-api:Invoke, the action of nearly every request.
 	invoke bool
 }
 
 func compileActions(e *element) actionSet {
-	s := actionSet{negated: e.negated, patterns: make([]pattern, len(e.values))}
-	for i, v := range e.values {
-		s.patterns[i] = parsePattern(strings.ToLower(v.text), true, false)
+	s := actionSet{negated: e.negated}
+	s.patterns = make([]pattern, 0, len(e.values))
+	for _, v := range e.values {
+		s.add(parsePattern(strings.ToLower(v.text), true, false), v.text)
 	}
+	s.buildIndex()
 	s.invoke = s.matchLower(strings.ToLower(DefaultAction))
 	return s
-}
-
-func (s *actionSet) matchesEverything() bool {
-	for i := range s.patterns {
-		if s.patterns[i].matchesEverything() {
-			return !s.negated
-		}
-	}
-	return false
 }
 
 func (s *actionSet) match(r *Request, invoke bool) bool {
 	if invoke {
 		return s.invoke
 	}
-	return s.matchLower(toLowerASCII(r.Action, r.action[:]))
+	var buffer [maxAction]byte
+	return s.matchLower(toLowerASCII(r.Action, buffer[:]))
 }
 
-func (s *actionSet) matchLower(action string) bool {
-	for i := range s.patterns {
-		if s.patterns[i].match(action, nil) {
-			return !s.negated
-		}
-	}
-	return s.negated
-}
+func (s *actionSet) matchLower(action string) bool { return s.matchAny(action, nil) != s.negated }
 
 // toLowerASCII converts ASCII letters to lower case. It uses scratch instead of
 // allocating, if that is long enough.

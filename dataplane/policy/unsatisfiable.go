@@ -20,20 +20,21 @@ type keyConditions struct {
 	// path is the document path of the first condition.
 	path   string
 	offset int
-	list   []condition
+	list   []*condition
 	values []*keyValues // list[i] was compiled from values[i]
 }
 
 // findUnsatisfiableKey returns a key whose conditions can't all hold in the same request,
 // nil if there is none. absent reports whether a key is absent from all requests.
 func (d *Document) findUnsatisfiableKey(s *statement, absent func(*keyRef) bool) *keyConditions {
+	compiler := compiler{variables: d.supportsVariables()}
 	var keys []*keyConditions
 	byName := make(map[string]*keyConditions)
 	for i := range s.conditions {
 		b := &s.conditions[i]
 		for j := range b.keys {
 			kv := &b.keys[j]
-			c := compileCondition(b.op, kv, d.supportsVariables())
+			c := compiler.compileCondition(b.op, kv)
 			k := byName[c.key.name]
 			if k == nil {
 				k = &keyConditions{name: kv.name, path: s.path + ".Condition." + b.name + "." + kv.name, offset: kv.offset}
@@ -52,14 +53,13 @@ func (d *Document) findUnsatisfiableKey(s *statement, absent func(*keyRef) bool)
 }
 
 func (k *keyConditions) holdsIfAbsent() bool {
-	var r Request
-	return !slices.ContainsFunc(k.list, func(c condition) bool { return !c.holds(&r) })
+	return !slices.ContainsFunc(k.list, func(c *condition) bool { return !c.holdsIfAbsent() })
 }
 
 // mayHoldIfPresent reports whether some value of the key might satisfy all its conditions. It returns true
 // when it cannot tell.
 func (k *keyConditions) mayHoldIfPresent() bool {
-	if slices.ContainsFunc(k.list, func(c condition) bool { return c.alwaysFailsIfPresent() }) || k.hasContradiction() {
+	if slices.ContainsFunc(k.list, func(c *condition) bool { return c.alwaysFailsIfPresent() }) || k.hasContradiction() {
 		return false
 	}
 	if k.list[0].key.key == keyExtra || k.list[0].key.list {
@@ -83,22 +83,7 @@ func (k *keyConditions) holdsFor(v string) bool {
 	} else {
 		r.Extra = map[string][]string{ref.name: {v}}
 	}
-	return !slices.ContainsFunc(k.list, func(c condition) bool { return !c.hasVariables() && !c.holds(&r) })
-}
-
-// hasVariables reports whether the condition's values contain policy variables, such as ${aws:username}.
-func (c *condition) hasVariables() bool {
-	for i := range c.patterns {
-		if c.patterns[i].vars {
-			return true
-		}
-	}
-	for i := range c.arns {
-		if slices.ContainsFunc(c.arns[i][:], func(p pattern) bool { return p.vars }) {
-			return true
-		}
-	}
-	return false
+	return !slices.ContainsFunc(k.list, func(c *condition) bool { return !c.hasVariables && !c.holds(&r) })
 }
 
 // alwaysFailsIfPresent reports whether the condition fails for every request that has the key, whatever its value.
@@ -108,15 +93,12 @@ func (c *condition) alwaysFailsIfPresent() bool {
 	case c.op.family == familyNull:
 		return !c.bools[0]
 	case c.op.negated:
-		return c.op.set == noSet && slices.ContainsFunc(c.patterns, func(p pattern) bool {
-			// The pattern is "*".
-			return c.op.family == familyStringLike && p.tokens == nil && !p.exact && p.prefix+p.suffix == "" && len(p.inner) == 0
-		})
+		return c.op.set == noSet && c.matchesEverything()
 	case c.op.set == forAllValues:
 		// ForAllValues can always be satisfied, because an empty string counts as an empty set.
 		return false
 	}
-	return len(c.patterns)+len(c.decimals)+len(c.instants)+len(c.arns) == 0 &&
+	return len(c.patterns)+len(c.decimals)+len(c.instants) == 0 &&
 		c.bools == [2]bool{} && c.strings.empty() && c.networks.empty()
 }
 
@@ -139,12 +121,12 @@ func (s *networkSet) empty() bool {
 // positive operator lists. No request can satisfy both, even with several values for the key.
 func (k *keyConditions) hasContradiction() bool {
 	for i := range k.list {
-		p := &k.list[i]
+		p := k.list[i]
 		if p.op.negated || p.op.set == forAllValues || p.op.family == familyNull {
 			continue
 		}
 		for j := range k.list {
-			n := &k.list[j]
+			n := k.list[j]
 			if n.op.negated && n.op.set == noSet &&
 				n.op.family == p.op.family && n.op.comparison == p.op.comparison &&
 				containsAllValues(k.values[j], k.values[i]) {
@@ -170,8 +152,8 @@ func (k *keyConditions) sampleValues() (values []string, known bool) {
 	// be built if the operators compare different types.
 	only := familyNull
 	for i := range k.list {
-		c := &k.list[i]
-		positive := !c.op.negated && !c.hasVariables()
+		c := k.list[i]
+		positive := !c.op.negated && !c.hasVariables
 		switch {
 		case positive && c.op.family == familyString, positive && c.op.family == familyBinary:
 			// Only the listed strings can satisfy this condition, so they are the only samples needed. Add
@@ -185,7 +167,7 @@ func (k *keyConditions) sampleValues() (values []string, known bool) {
 		}
 	}
 	values = []string{""}
-	positive := slices.ContainsFunc(k.list, func(c condition) bool { return !c.op.negated && c.op.family != familyNull })
+	positive := slices.ContainsFunc(k.list, func(c *condition) bool { return !c.op.negated && c.op.family != familyNull })
 	var more []string
 	switch {
 	case !positive:

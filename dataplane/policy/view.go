@@ -123,7 +123,7 @@ func (c *ConditionView) Matches(value string) bool {
 	op.negated = false
 	op.ifExists = false
 	op.set = noSet
-	compiled := compileCondition(op, &keyValues{name: key, values: c.values}, false)
+	compiled := new(compiler).compileCondition(op, &keyValues{name: key, values: c.values})
 	r := Request{Extra: map[string][]string{key: {value}}}
 	return compiled.holds(&r)
 }
