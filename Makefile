@@ -194,7 +194,7 @@ bench-edge: ## an edge beside a bare server, and signed requests beside unsigned
 	$(GO) test -run '^$$' -bench Edge -benchtime $(BENCHTIME) ./test/bench
 
 .PHONY: bench-policy
-bench-policy: ## the policy engine beside hand-written Go and other engines, about three minutes
+bench-policy: ## the policy engine beside hand-written Go and other engines, about four minutes
 	cd test/bench/policy && $(GO) run . $(BENCHPOLICY)
 
 .PHONY: bench-policy-search

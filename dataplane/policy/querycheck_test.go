@@ -151,7 +151,7 @@ func TestQueryCheckerComparesARNsWithThePolicy(t *testing.T) {
 }
 
 func TestWorkloadsArePossible(t *testing.T) {
-	names := []string{"W1", "W2", "W3-100", "W4", "W5", "W6"}
+	names := []string{"W1", "W2", "W3-100", "W4", "W5", "W6", "W7", "W8", "W9", "W10", "W11", "W12"}
 	if testing.Short() {
 		names = names[:2]
 	}

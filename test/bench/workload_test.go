@@ -79,7 +79,10 @@ func TestWorkloadsAreWhatTheySay(t *testing.T) {
 // bound. W3-10000 is skipped, since the reference evaluator takes seconds for a
 // query; W3-1000 covers it.
 func TestWorkloadsAgainstReference(t *testing.T) {
-	for _, name := range []string{"W1", "W2", "W3-100", "W3-1000", "W4", "W5", "W6"} {
+	for _, name := range workload.Names() {
+		if name == "W3-10000" {
+			continue
+		}
 		t.Run(name, func(t *testing.T) {
 			w, prog, _ := prepared(t, name)
 			slow, err := reference.Read(w.Document)
@@ -117,8 +120,8 @@ func TestWorkloadsAgainstReference(t *testing.T) {
 }
 
 func TestWorkloadNames(t *testing.T) {
-	if _, err := workload.New("W7"); err == nil {
-		t.Error("W7 was made")
+	if _, err := workload.New("W0"); err == nil {
+		t.Error("W0 was made")
 	}
 }
 

@@ -39,7 +39,7 @@ type benchCmd struct {
 // Help is shown by `postern policy bench --help`.
 func (benchCmd) Help() string {
 	return `Measures how the throughput of one policy scales over CPU cores, or compares several policies on the same
-requests. Without a policy, it measures the built-in workloads W1 to W6, which have up to 10,000 statements.
+requests. Without a policy, it measures the built-in workloads W1 to W12, which have up to 10,000 statements.
 
 Examples:
   postern policy bench

@@ -39,6 +39,8 @@ type call struct {
 	path          string // stage/METHOD/path
 	// plain is true if the call is made without TLS.
 	plain bool
+	// key, if not empty, is a condition key that is set to value.
+	key, value string
 }
 
 var userAgents = [...]string{"curl/8.5.0", "python-requests/2.32.3", "Go-http-client/1.1",
@@ -61,6 +63,9 @@ func (t *traffic) spell(c call) *policy.Query {
 	}
 	if c.address.IsValid() {
 		q.Context["aws:VpcSourceIp"] = policy.Values{c.address.String()}
+	}
+	if c.key != "" {
+		q.Context[c.key] = policy.Values{c.value}
 	}
 	return q
 }
@@ -101,8 +106,15 @@ func (t *traffic) probe(c call) {
 	for _, key := range [...]policy.Key{policy.KeySourceVpce, policy.KeySourceVpc, policy.KeyVpcSourceIP, policy.KeySecureTransport} {
 		add(func(q *policy.Query) { delete(q.Context, key.String()) })
 	}
+	if c.key != "" {
+		add(func(q *policy.Query) { delete(q.Context, c.key) })
+	}
 	if c.principal != "" {
-		add(func(q *policy.Query) { q.Principal = "" })
+		add(func(q *policy.Query) {
+			q.Principal = ""
+			// The key of a signed call is a tag, which an anonymous caller cannot have.
+			delete(q.Context, c.key)
+		})
 	}
 }
 

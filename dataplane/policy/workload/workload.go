@@ -43,6 +43,12 @@ var catalog = []struct {
 	{"W4", "1,000 address ranges", networks},
 	{"W5", "1,000 endpoints", endpoints},
 	{"W6", "200 callers, wildcards", callers},
+	{"W7", "25 user agent patterns", blockedAgents},
+	{"W8", "25 role ARN patterns", signOnRoles},
+	{"W9", "75 route patterns", anyStageRoutes},
+	{"W10", "25 routes, variables", tenantRoutes},
+	{"W11", "25 tags in any case", teamTags},
+	{"W12", "25 time windows", timeWindows},
 }
 
 // Names lists all workloads.

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"regexp"
 	"strings"
+	"time"
 
 	"github.com/casbin/casbin/v2"
 	"github.com/casbin/casbin/v2/model"
@@ -29,6 +31,8 @@ m = r.act == "execute-api:Invoke" && `
 func newCasbin(f *field) (*contender, error) {
 	var matcher string
 	var rows, roles [][]string
+	// subject returns r.sub, the value by which the policy distinguishes callers.
+	subject := func(q *facts) string { return q.Principal }
 	s := &f.statements[0]
 	switch {
 	case f.name == "W1":
@@ -60,6 +64,45 @@ func newCasbin(f *field) (*contender, error) {
 		for _, v := range s.principals {
 			roles = append(roles, []string{v, "listed"})
 		}
+	case f.name == "W7":
+		subject = func(q *facts) string { return q.UserAgent }
+		matcher = `regexMatch(r.sub, p.sub) && keyMatch(r.arn, p.arn)`
+		rows = [][]string{{"", s.resources[0], "", "", "allow"}}
+		for _, s := range f.statements[1:] {
+			rows = append(rows, []string{strings.Trim(s.conditions[0].values[0], "*"), s.resources[0], "", "", "deny"})
+		}
+	case f.name == "W8":
+		matcher = `regexMatch(r.sub, p.sub) && keyMatch(r.arn, p.arn)`
+		for _, s := range f.statements {
+			rows = append(rows, []string{regexpOf(s.conditions[0].values[0]), s.resources[0], "", "", "allow"})
+		}
+	case f.name == "W9":
+		matcher = `regexMatch(r.arn, p.arn)`
+		for _, r := range s.resources {
+			rows = append(rows, []string{"", regexpOf(r), "", "", "allow"})
+		}
+	case f.name == "W10":
+		subject = func(q *facts) string { return regexp.QuoteMeta(q.Tags["tenant"]) }
+		matcher = `r.sub != "" && regexMatch(r.arn, p.sub) && regexMatch(r.arn, p.arn + r.sub + "/")`
+		for _, s := range f.statements {
+			route, _ := cutTenantRoute(s.resources[0])
+			rows = append(rows, []string{route, "^" + apiARN + ".*" + route, "", "", "allow"})
+		}
+	case f.name == "W11":
+		subject = (*facts).lowerTeam
+		matcher = `g(r.sub, p.sub) && keyMatch(r.arn, p.arn)`
+		rows = [][]string{{"LISTED", s.resources[0], "", "", "allow"}}
+		for _, s := range f.statements {
+			roles = append(roles, []string{s.conditions[0].values[0], "LISTED"})
+		}
+	case f.name == "W12":
+		// The columns vpce and addr hold a window's start and end. Times in this format sort as strings.
+		subject = func(q *facts) string { return q.Time.Format(time.RFC3339) }
+		matcher = `r.sub > p.vpce && r.sub < p.addr && keyMatch(r.arn, p.arn)`
+		rows = [][]string{{"", s.resources[0], "0000", "9999", "allow"}}
+		for _, s := range f.statements[1:] {
+			rows = append(rows, []string{"", s.resources[0], s.conditions[0].values[0], s.conditions[1].values[0], "deny"})
+		}
 	}
 	head := casbinHead
 	// Without Deny statements, Casbin can stop at the first row that allows the request.
@@ -90,7 +133,7 @@ func newCasbin(f *field) (*contender, error) {
 	}
 	requests := make([][]any, len(all))
 	for i, q := range all {
-		requests[i] = []any{q.Action, q.Resource, q.SourceVpce, q.addr().String(), q.Principal}
+		requests[i] = []any{q.Action, q.Resource, q.SourceVpce, q.addr().String(), subject(q)}
 	}
 	return &contender{name: "casbin", peer: true, decide: inTurn(requests, len(f.workload.Queries), func(r []any) bool {
 		ok, err := enforcer.Enforce(r...)

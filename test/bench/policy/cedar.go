@@ -2,7 +2,9 @@ package main
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -14,6 +16,9 @@ import (
 // and accounts are their parents. Everything that follows from a request's
 // origin is in the context.
 func newCedar(f *field) (*contender, error) {
+	if f.name == "W10" {
+		return &contender{name: "cedar-go", peer: true, absent: "Cedar has no variables in patterns, and cannot join strings"}, nil
+	}
 	var text strings.Builder
 	for i := range f.statements {
 		f.statements[i].cedar(&text)
@@ -26,6 +31,11 @@ func newCedar(f *field) (*contender, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Lookups are faster in a small record, so the context holds only the values that the policy uses.
+	used := make(map[types.String]bool)
+	for _, match := range regexp.MustCompile(`context\.(\w+)`).FindAllStringSubmatch(text.String(), -1) {
+		used[types.String(match[1])] = true
+	}
 	entities := make(types.EntityMap)
 	requests := make([]*cedar.Request, len(all))
 	for i, q := range all {
@@ -36,13 +46,17 @@ func newCedar(f *field) (*contender, error) {
 		}
 		entities[who] = entity
 		addr := q.addr()
+		context := types.RecordMap{
+			"arn": types.String(q.Resource), "vpce": types.String(q.SourceVpce), "vpc": types.String(q.SourceVpc),
+			"transport": types.String(q.SecureTransport), "addr": types.IPAddr(netip.PrefixFrom(addr, addr.BitLen())),
+			"agent": types.String(q.UserAgent), "principal": types.String(q.Principal),
+			"team": types.String(q.lowerTeam()), "now": types.Long(q.Time.Unix()),
+		}
+		maps.DeleteFunc(context, func(name types.String, _ types.Value) bool { return !used[name] })
 		requests[i] = &cedar.Request{
 			Principal: who, Action: types.NewEntityUID("Action", types.String(q.Action)),
 			Resource: types.NewEntityUID("Resource", types.String(q.Resource)),
-			Context: types.NewRecord(types.RecordMap{
-				"arn": types.String(q.Resource), "vpce": types.String(q.SourceVpce), "vpc": types.String(q.SourceVpc),
-				"transport": types.String(q.SecureTransport), "addr": types.IPAddr(netip.PrefixFrom(addr, addr.BitLen())),
-			}),
+			Context:  types.NewRecord(context),
 		}
 	}
 	return &contender{name: "cedar-go", peer: true, decide: inTurn(requests, len(f.workload.Queries), func(r *cedar.Request) bool {
@@ -77,7 +91,11 @@ func (s *statement) cedar(text *strings.Builder) {
 	}
 	for _, c := range s.conditions {
 		switch c.operator {
-		case "StringEquals", "Bool":
+		case "StringLike", "ArnLike":
+			all = append(all, "context."+celVariable[c.key]+" like "+strconv.Quote(c.values[0]))
+		case "DateGreaterThan", "DateLessThan":
+			all = append(all, c.compareTime("context.now"))
+		case "StringEquals", "StringEqualsIgnoreCase", "Bool":
 			all = append(all, cedarIn(c))
 		case "StringNotEquals":
 			all = append(all, "!("+cedarIn(c)+")")
@@ -106,10 +124,11 @@ func (s *statement) cedar(text *strings.Builder) {
 
 func cedarIn(c condition) string {
 	subject := map[string]string{
-		"aws:SourceVpce":      "context.vpce",
-		"aws:SourceVpc":       "context.vpc",
-		"aws:SecureTransport": "context.transport",
-		"aws:PrincipalArn":    "principal",
+		"aws:SourceVpce":        "context.vpce",
+		"aws:SourceVpc":         "context.vpc",
+		"aws:SecureTransport":   "context.transport",
+		"aws:PrincipalArn":      "principal",
+		"aws:PrincipalTag/team": "context.team",
 	}[c.key]
 	quoted := make([]string, len(c.values))
 	for i, v := range c.values {

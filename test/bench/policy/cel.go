@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -16,6 +17,7 @@ import (
 // converted values, without a map.
 type celInput struct {
 	action, arn, vpce, vpc, transport, principal, account, addr ref.Val
+	agent, team, tenant, now                                    ref.Val
 }
 
 func (in *celInput) ResolveName(name string) (any, bool) {
@@ -36,6 +38,14 @@ func (in *celInput) ResolveName(name string) (any, bool) {
 		return in.account, true
 	case "transport":
 		return in.transport, true
+	case "agent":
+		return in.agent, true
+	case "team":
+		return in.team, true
+	case "tenant":
+		return in.tenant, true
+	case "now":
+		return in.now, true
 	}
 	return nil, false
 }
@@ -43,9 +53,11 @@ func (in *celInput) ResolveName(name string) (any, bool) {
 func (in *celInput) Parent() interpreter.Activation { return nil }
 
 func celEnv(options ...cel.EnvOption) (*cel.Env, error) {
-	return cel.NewEnv(append(options, ext.Network(), cel.ParserExpressionSizeLimit(64<<20),
+	return cel.NewEnv(append(options, ext.Network(), ext.Strings(), cel.ParserExpressionSizeLimit(64<<20),
 		cel.Variable("action", cel.StringType), cel.Variable("arn", cel.StringType), cel.Variable("vpce", cel.StringType),
 		cel.Variable("vpc", cel.StringType), cel.Variable("transport", cel.StringType), cel.Variable("principal", cel.StringType),
+		cel.Variable("agent", cel.StringType), cel.Variable("team", cel.StringType),
+		cel.Variable("tenant", cel.StringType), cel.Variable("now", cel.IntType),
 		cel.Variable("account", cel.StringType), cel.Variable("addr", ext.IPType))...)
 }
 
@@ -70,7 +82,8 @@ func (f *field) celInputs(env *cel.Env) ([]*celInput, error) {
 		addr := q.addr()
 		out[i] = &celInput{action: adapt(q.Action), arn: adapt(q.Resource), vpce: adapt(q.SourceVpce),
 			vpc: adapt(q.SourceVpc), transport: adapt(q.SecureTransport),
-			principal: adapt(q.Principal), account: adapt(q.PrincipalAccount), addr: adapt(addr)}
+			principal: adapt(q.Principal), account: adapt(q.PrincipalAccount), addr: adapt(addr),
+			agent: adapt(q.UserAgent), team: adapt(q.lowerTeam()), tenant: adapt(q.Tags["tenant"]), now: adapt(q.Time.Unix())}
 	}
 	return out, nil
 }
@@ -154,7 +167,11 @@ func (s *statement) cel() string {
 	var last []string
 	for _, c := range s.conditions {
 		switch c.operator {
-		case "StringEquals":
+		case "StringLike", "ArnLike":
+			all = append(all, celLike(celVariable[c.key], c.values[0]))
+		case "DateGreaterThan", "DateLessThan":
+			all = append(all, c.compareTime("now"))
+		case "StringEquals", "StringEqualsIgnoreCase":
 			all = append(all, celIn(celVariable[c.key], c.values))
 		case "StringNotEquals":
 			all = append(all, "!("+celIn(celVariable[c.key], c.values)+")")
@@ -174,16 +191,18 @@ func (s *statement) cel() string {
 	}
 	var either []string
 	for _, r := range s.resources {
-		either = append(either, celResource(r))
+		either = append(either, celLike("arn", r))
 	}
 	return "(" + strings.Join(append(append(all, celAny(either)), last...), " && ") + ")"
 }
 
 var celVariable = map[string]string{
-	"aws:SourceVpce":      "vpce",
-	"aws:SourceVpc":       "vpc",
-	"aws:PrincipalArn":    "principal",
-	"aws:SecureTransport": "transport",
+	"aws:SourceVpce":        "vpce",
+	"aws:SourceVpc":         "vpc",
+	"aws:PrincipalArn":      "principal",
+	"aws:SecureTransport":   "transport",
+	"aws:UserAgent":         "agent",
+	"aws:PrincipalTag/team": "team",
 }
 
 func celIn(variable string, values []string) string {
@@ -199,22 +218,45 @@ func celIn(variable string, values []string) string {
 
 func celAny(list []string) string { return "(" + strings.Join(list, " || ") + ")" }
 
-// celResource matches a pattern with the fastest suitable functions. Inner
-// wildcards need a regular expression, which is evaluated last.
-func celResource(pattern string) string {
+// celLike matches a pattern with the fastest suitable functions. If a regular expression is needed, it runs only
+// after the pattern's literal pieces were found.
+func celLike(subject, pattern string) string {
+	call := func(function, argument string) string { return fmt.Sprintf("%s.%s(%q)", subject, function, argument) }
+	if route, ok := cutTenantRoute(pattern); ok {
+		return fmt.Sprintf(`(%s && %s && tenant != "" && arn.indexOf(%q + tenant + "/", %d) >= 0)`,
+			call("contains", route), call("startsWith", apiARN), route, len(apiARN))
+	}
 	pieces := strings.Split(pattern, "*")
-	first, last := pieces[0], pieces[len(pieces)-1]
+	if len(pieces) == 1 {
+		return subject + " == " + strconv.Quote(pattern)
+	}
+	tests := pieceTests(pieces, call)
 	switch {
-	case len(pieces) == 1:
-		return "arn == " + strconv.Quote(pattern)
-	case len(pieces) == 2 && last == "":
-		return "arn.startsWith(" + strconv.Quote(first) + ")"
+	case len(tests) == 1:
+	case len(pieces) == 3 && pieces[2] == "":
+		tests = append(tests, fmt.Sprintf("%s.indexOf(%q, %d) >= 0", subject, pieces[1], len(pieces[0])))
+	default:
+		tests = append(tests, call("matches", regexpOf(pattern)))
 	}
-	text := "arn.startsWith(" + strconv.Quote(first) + ")"
-	if last != "" {
-		text += " && arn.endsWith(" + strconv.Quote(last) + ")"
+	return "(" + strings.Join(tests, " && ") + ")"
+}
+
+// pieceTests returns a call of startsWith, contains or endsWith for each literal piece of a pattern with stars. The
+// last piece comes first, because patterns tend to share their beginnings. A single test is exact, but several tests
+// ignore the order of the pieces.
+func pieceTests(pieces []string, call func(function, argument string) string) (tests []string) {
+	for i, piece := range slices.Backward(pieces) {
+		switch {
+		case piece == "":
+		case i == 0:
+			tests = append(tests, call("startsWith", piece))
+		case i == len(pieces)-1:
+			tests = append(tests, call("endsWith", piece))
+		default:
+			tests = append(tests, call("contains", piece))
+		}
 	}
-	return "(" + text + " && arn.matches(" + strconv.Quote(regexpOf(pattern)) + "))"
+	return tests
 }
 
 func regexpOf(pattern string) string {

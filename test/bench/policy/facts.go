@@ -28,7 +28,12 @@ type facts struct {
 	// policy names the caller; for a session, it is the role's ARN.
 	Principal        string
 	PrincipalAccount string
+	Tags             map[string]string
 }
+
+// lowerTeam returns the team tag in lower case. The other engines receive it so, and the conversion is not timed,
+// because some of them cannot ignore case.
+func (f *facts) lowerTeam() string { return strings.ToLower(f.Tags["team"]) }
 
 // configuration keeps one copy of each value that an edge takes from its
 // configuration, not from the request.
@@ -61,6 +66,11 @@ func (c configuration) factsOf(q *policy.Query) (*facts, error) {
 			f.SecureTransport = c.shared(v)
 		case "aws:UserAgent":
 			f.UserAgent = v
+		case "aws:PrincipalTag/team", "aws:PrincipalTag/tenant":
+			if f.Tags == nil {
+				f.Tags = make(map[string]string)
+			}
+			f.Tags[strings.TrimPrefix(name, "aws:PrincipalTag/")] = v
 		case "aws:VpcSourceIp":
 			f.VpcSourceIP, err = netip.ParseAddr(v)
 		case "aws:CurrentTime":

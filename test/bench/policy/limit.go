@@ -54,6 +54,16 @@ func handwritten(f *field) (func(*facts) bool, error) {
 		return limitEndpoints(f.statements), nil
 	case "W6":
 		return limitCallers(f.statements), nil
+	case "W7":
+		return limitAgents(f.statements), nil
+	case "W8":
+		return limitSignOn(f.statements), nil
+	case "W9", "W10":
+		return limitRoutes(f.statements, f.name == "W10"), nil
+	case "W11":
+		return limitTags(f.statements), nil
+	case "W12":
+		return limitWindows(f.statements), nil
 	}
 	return nil, fmt.Errorf("workload %s: nobody wrote a function for it", f.name)
 }

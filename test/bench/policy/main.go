@@ -1,6 +1,6 @@
 // Policy compares the policy engine with other engines, and with the limit: a
 // function written by hand for each policy. The workloads are those of
-// dataplane/policy/policytest. It first verifies that all make the same decisions.
+// dataplane/policy/workload. It first verifies that all make the same decisions.
 // Then they take turns of some milliseconds, so that other work on the machine
 // affects all of them. It prints one table, and the result for each promise.
 //
@@ -43,7 +43,7 @@ func run(args []string, stdout, stderr io.Writer) error {
 	flags := flag.NewFlagSet("policy", flag.ContinueOnError)
 	flags.SetOutput(stderr)
 	workloads := flags.String("workloads", strings.Join(workload.Names(), ","), "which `workloads`, with commas between them")
-	seconds := flags.Float64("seconds", 96, "how long to measure, all workloads together; preparing them takes half a minute more")
+	seconds := flags.Float64("seconds", 140, "how long to measure, all workloads together; preparing them takes half a minute more")
 	check := flags.Bool("check", false, "exit with 1 if a promise is missed")
 	output := flags.String("o", "text", "`format` of the report: text or json")
 	if err := flags.Parse(args); errors.Is(err, flag.ErrHelp) {

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -94,9 +95,11 @@ func (f *field) opaInputs() ([]*ast.Term, error) {
 		object := ast.NewObject()
 		for _, kv := range [...][2]string{{"action", q.Action}, {"arn", q.Resource}, {"vpce", q.SourceVpce},
 			{"vpc", q.SourceVpc}, {"transport", q.SecureTransport},
-			{"principal", q.Principal}, {"account", q.PrincipalAccount}, {"addr", q.addr().String()}} {
+			{"principal", q.Principal}, {"account", q.PrincipalAccount}, {"addr", q.addr().String()},
+			{"agent", q.UserAgent}, {"team", q.lowerTeam()}, {"tenant", q.Tags["tenant"]}} {
 			object.Insert(ast.StringTerm(kv[0]), ast.StringTerm(kv[1]))
 		}
+		object.Insert(ast.StringTerm("now"), ast.IntNumberTerm(int(q.Time.Unix())))
 		inputs[i] = ast.NewTerm(object)
 	}
 	return inputs, nil
@@ -131,7 +134,11 @@ func (s *statement) rego(text *strings.Builder) {
 	}
 	for _, c := range s.conditions {
 		switch c.operator {
-		case "StringEquals", "Bool":
+		case "StringLike", "ArnLike":
+			lines = append(lines, regoLike("input."+celVariable[c.key], c.values[0])...)
+		case "DateGreaterThan", "DateLessThan":
+			lines = append(lines, c.compareTime("input.now"))
+		case "StringEquals", "StringEqualsIgnoreCase", "Bool":
 			lines = append(lines, regoIn("input."+celVariable[c.key], c.values))
 		case "StringNotEquals":
 			lines = append(lines, "not "+regoIn("input."+celVariable[c.key], c.values))
@@ -145,7 +152,8 @@ func (s *statement) rego(text *strings.Builder) {
 	}
 	// Write one Rego rule for each resource, because Rego combines rules with OR.
 	for _, r := range s.resources {
-		fmt.Fprintf(text, "%s if {\n\t%s\n}\n\n", name, strings.Join(append(append(lines[:len(lines):len(lines)], regoResource(r)...), last...), "\n\t"))
+		body := slices.Concat(lines, regoLike("input.arn", r), last)
+		fmt.Fprintf(text, "%s if {\n\t%s\n}\n\n", name, strings.Join(body, "\n\t"))
 	}
 }
 
@@ -164,18 +172,24 @@ func regoList(values []string, open, end string) string {
 	return open + strings.Join(quoted, ", ") + end
 }
 
-func regoResource(pattern string) []string {
+// regoLike is the counterpart of celLike.
+func regoLike(subject, pattern string) []string {
+	call := func(function, argument string) string {
+		return fmt.Sprintf("%s(%s, %q)", strings.ToLower(function), subject, argument)
+	}
+	if route, ok := cutTenantRoute(pattern); ok {
+		return []string{
+			call("contains", route), call("startsWith", apiARN), `input.tenant != ""`,
+			fmt.Sprintf(`contains(trim_prefix(input.arn, %q), concat("", [%q, input.tenant, "/"]))`, apiARN, route),
+		}
+	}
 	pieces := strings.Split(pattern, "*")
-	first, last := pieces[0], pieces[len(pieces)-1]
-	switch {
-	case len(pieces) == 1:
-		return []string{"input.arn == " + strconv.Quote(pattern)}
-	case len(pieces) == 2 && last == "":
-		return []string{"startswith(input.arn, " + strconv.Quote(first) + ")"}
+	if len(pieces) == 1 {
+		return []string{subject + " == " + strconv.Quote(pattern)}
 	}
-	lines := []string{"startswith(input.arn, " + strconv.Quote(first) + ")"}
-	if last != "" {
-		lines = append(lines, "endswith(input.arn, "+strconv.Quote(last)+")")
+	tests := pieceTests(pieces, call)
+	if len(tests) > 1 {
+		tests = append(tests, fmt.Sprintf("regex.match(%q, %s)", regexpOf(pattern), subject))
 	}
-	return append(lines, "regex.match("+strconv.Quote(regexpOf(pattern))+", input.arn)")
+	return tests
 }

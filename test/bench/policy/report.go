@@ -6,6 +6,7 @@ import (
 	"io"
 	"math"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -103,7 +104,39 @@ func (r *report) print(to io.Writer) error {
 	for _, v := range r.Verdicts {
 		fmt.Fprintln(w, v)
 	}
-	return w.Flush()
+	if err := w.Flush(); err != nil {
+		return err
+	}
+	fmt.Fprintln(to, "\nOver all workloads, unbound:")
+	r.printRanges(to, "repeated", func(f *figure) timing { return timing{f.Repeated, f.RepeatedOfLimit, f.RepeatedOfPostern} })
+	r.printRanges(to, "shuffled", func(f *figure) timing { return timing{f.Shuffled, f.ShuffledOfLimit, f.ShuffledOfPostern} })
+	return nil
+}
+
+// timing is the part of a figure that describes either repeated or shuffled requests.
+type timing struct{ ns, ofLimit, ofPostern float64 }
+
+// printRanges prints the range of Postern's results over all workloads, and its smallest lead over any other engine.
+func (r *report) printRanges(to io.Writer, order string, timingOf func(*figure) timing) {
+	var times, ofLimit []float64
+	lead := math.Inf(1)
+	var closest string
+	for _, m := range r.Workloads {
+		postern := timingOf(m.figure(nameUnbound))
+		times = append(times, postern.ns)
+		ofLimit = append(ofLimit, postern.ofLimit)
+		for _, f := range m.Figures {
+			if f.Peer && f.Absent == "" && timingOf(&f).ofPostern < lead {
+				lead = timingOf(&f).ofPostern
+				closest = f.Name + " on " + m.Name
+			}
+		}
+	}
+	span := func(values []float64) string {
+		return significant(slices.Min(values)) + " to " + significant(slices.Max(values))
+	}
+	fmt.Fprintf(to, "%s: %s ns, %s times the limit; smallest lead: %s times as fast as %s\n",
+		order, span(times), span(ofLimit), significant(lead), closest)
 }
 
 func whole(v float64) string { return grouped(strconv.FormatFloat(math.Floor(v+0.01), 'f', 0, 64)) }

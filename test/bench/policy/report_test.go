@@ -17,7 +17,7 @@ func TestUsage(t *testing.T) {
 		says string
 	}{
 		{"-help", flag.ErrHelp, "-workloads"},
-		{"-workloads W9", errUsage, "not one of W1, W2"},
+		{"-workloads W0", errUsage, "not one of W1, W2"},
 		{"-o xml", errUsage, "-o format"},
 		{"-seconds 0", errUsage, "-seconds"},
 		{"more", errUsage, "-seconds"},
@@ -63,6 +63,28 @@ func TestReport(t *testing.T) {
 		if !strings.Contains(text.String(), says) {
 			t.Errorf("the report does not say %q:\n%s", says, text.String())
 		}
+	}
+}
+
+func TestReportPrintsRangeAndSmallestLead(t *testing.T) {
+	r := report{Workloads: []measured{
+		{Name: "W1", Figures: []figure{
+			{Name: nameUnbound, Repeated: 300, RepeatedOfLimit: 1.5, RepeatedOfPostern: 1},
+			{Name: "far", Peer: true, RepeatedOfPostern: 40},
+		}},
+		{Name: "W2", Figures: []figure{
+			{Name: nameUnbound, Repeated: 20, RepeatedOfLimit: 2.5, RepeatedOfPostern: 1},
+			{Name: "near", Peer: true, RepeatedOfPostern: 6},
+			{Name: "missing", Peer: true, Absent: "because"},
+		}},
+	}}
+	var got strings.Builder
+	if err := r.print(&got); err != nil {
+		t.Fatal(err)
+	}
+	const want = "repeated: 20.0 to 300 ns, 1.50 to 2.50 times the limit; smallest lead: 6.00 times as fast as near on W2"
+	if !strings.Contains(got.String(), want) {
+		t.Errorf("the report lacks %q:\n%s", want, &got)
 	}
 }
 

@@ -2,11 +2,13 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // statement is one statement of a workload's policy, parsed independently of Postern's parser. The other
@@ -23,6 +25,37 @@ type statement struct {
 type condition struct {
 	operator, key string
 	values        []string
+	// seconds is the value of a date condition, as a Unix time.
+	seconds int64
+}
+
+func readCondition(operator, key string, values []string) (condition, error) {
+	c := condition{operator: operator, key: key, values: values}
+	if !supported(c) {
+		return c, fmt.Errorf("%s on %s with %q is not supported", operator, key, values)
+	}
+	if key != "aws:CurrentTime" {
+		return c, nil
+	}
+	at, err := time.Parse(time.RFC3339, values[0])
+	c.seconds = at.Unix()
+	return c, err
+}
+
+// compareTime returns a date condition as a comparison of integers, which CEL, Cedar and Rego write alike.
+func (c condition) compareTime(subject string) string {
+	if c.operator == "DateLessThan" {
+		return fmt.Sprintf("%s < %d", subject, c.seconds)
+	}
+	return fmt.Sprintf("%s > %d", subject, c.seconds)
+}
+
+// cutTenantRoute returns the route of a resource of the form API*ROUTE${aws:PrincipalTag/tenant}/*. The workloads
+// use variables in no other form.
+func cutTenantRoute(resource string) (route string, ok bool) {
+	route, anyStage := strings.CutPrefix(resource, apiARN+"*")
+	route, hasTenant := strings.CutSuffix(route, "${aws:PrincipalTag/tenant}/*")
+	return route, anyStage && hasTenant && !strings.ContainsAny(route, "*?$")
 }
 
 // onlyAction is the only action in the workloads.
@@ -60,15 +93,19 @@ func readStatements(document []byte) ([]statement, error) {
 		}
 		for operator, keys := range from.Condition {
 			for key, values := range keys {
-				if !supported(operator, key) {
-					return nil, fmt.Errorf("statement %d: %s on %s", i, operator, key)
+				c, err := readCondition(operator, key, values)
+				if err != nil {
+					return nil, fmt.Errorf("statement %d: %w", i, err)
 				}
-				s.conditions = append(s.conditions, condition{operator, key, values})
+				s.conditions = append(s.conditions, c)
 			}
 		}
-		slices.SortFunc(s.conditions, func(a, b condition) int { return conditionCost(a) - conditionCost(b) })
+		slices.SortFunc(s.conditions, func(a, b condition) int {
+			return cmp.Or(conditionCost(a)-conditionCost(b), cmp.Compare(a.operator, b.operator))
+		})
 		for _, r := range s.resources {
-			if strings.ContainsAny(r, "?$") || !strings.HasPrefix(r, apiARN) {
+			_, hasTenant := cutTenantRoute(r)
+			if strings.ContainsAny(r, "?$") && !hasTenant || !strings.HasPrefix(r, apiARN) {
 				return nil, fmt.Errorf("statement %d: resource %s", i, r)
 			}
 		}
@@ -82,8 +119,19 @@ func readStatements(document []byte) ([]statement, error) {
 // apiARN is the prefix of every resource in every workload.
 const apiARN = "arn:aws:execute-api:us-east-1:111122223333:abcde12345/"
 
-func supported(operator, key string) bool {
-	switch operator {
+func supported(c condition) bool {
+	key := c.key
+	single := len(c.values) == 1 && !strings.ContainsAny(c.values[0], "?$")
+	switch c.operator {
+	case "StringLike":
+		return single && key == "aws:UserAgent"
+	case "ArnLike":
+		// A caller's ARN has exactly five colons, so the other engines can match it as one string.
+		return single && key == "aws:PrincipalArn"
+	case "StringEqualsIgnoreCase":
+		return single && key == "aws:PrincipalTag/team" && c.values[0] == strings.ToLower(c.values[0])
+	case "DateGreaterThan", "DateLessThan":
+		return single && key == "aws:CurrentTime"
 	case "StringEquals", "StringNotEquals":
 		return key == "aws:SourceVpce" || key == "aws:SourceVpc" || key == "aws:PrincipalArn"
 	case "IpAddress", "NotIpAddress":

@@ -28,6 +28,7 @@ func atLeast(what string, measured, target float64, note string) verdict {
 // promises contains the performance targets for each kind of workload.
 var promises = map[string]struct{ ofLimit, ofPeer, bound float64 }{
 	"W1": {2, 8, 1.5}, "W2": {3, 25, 1.5}, "W3": {2.5, 200, 0}, "W4": {2, 200, 0}, "W5": {2, 4, 1.5}, "W6": {5, 20, 0},
+	"W7": {3, 5, 0}, "W8": {3, 5, 0}, "W9": {3, 5, 0}, "W10": {3, 5, 0}, "W11": {3, 5, 0}, "W12": {3, 5, 0},
 }
 
 const (
