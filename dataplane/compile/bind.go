@@ -6,6 +6,7 @@ import (
 	"unique"
 
 	"github.com/posternhq/postern/dataplane/policy"
+	"github.com/posternhq/postern/dataplane/policy/known"
 )
 
 // Policies holds the compiled policies that decide a request. A field is nil if that policy does not exist.
@@ -18,7 +19,7 @@ const (
 	// maxWays limits the size of a stage's cache of partly evaluated policies, which has one entry for each
 	// VPC endpoint through which the stage is called. The limit is small because a lookup scans all
 	// entries.
-	maxWays = 16
+	maxWays = known.MaxPlaces
 	// wayEvery limits evictions from a stage's full cache of partly evaluated policies: only one in this
 	// many cache misses replaces an entry. Entries for deleted endpoints are still evicted eventually, but
 	// most misses avoid the cost of building a new entry.
@@ -59,55 +60,22 @@ type ways struct {
 	next int
 }
 
-// stageKnows returns the values that are the same for every anonymous request to a stage, such as its ARN
-// prefix and account, so that policies can be partly evaluated in advance. They must agree with the
-// condition keys that package edge sets for a request.
+// stageKnows returns the values that are the same for every anonymous request to a stage.
 func stageKnows(s *Stage) policy.Known {
-	k := edgeKnows(s.Region)
-	k.Resource += s.Account + ":" + s.APIID + "/" + s.Name + "/"
-	k.Set(policy.KeyResourceAccount, s.Account)
-	return k
+	return known.AtStage(policy.Target{Region: s.Region, Account: s.Account, APIID: s.APIID}, s.Name)
 }
 
-// edgeKnows returns the values that are the same for every anonymous request in a region, such as the
-// action and aws:RequestedRegion, so that policies can be partly evaluated in advance. It omits values that
-// depend on Settings, because a change of Settings recompiles nothing.
-func edgeKnows(region string) policy.Known {
-	k := policy.Known{
-		Action: policy.DefaultAction, Resource: arnPrefix(region),
-		Anonymous: true,
-	}
-	k.Set(policy.KeySecureTransport, "true")
-	k.Set(policy.KeyRequestedRegion, region)
-	// Requests without a signature never have these condition keys.
-	for _, key := range []policy.Key{
-		policy.KeySourceARN, policy.KeyTokenIssueTime, policy.KeyMultiFactorAuthPresent, policy.KeyMultiFactorAuthAge,
-	} {
-		k.SetAbsent(key)
-	}
-	return k
-}
-
-// arnPrefix returns the common prefix of the ARNs of a region's APIs.
-func arnPrefix(region string) string {
-	return "arn:" + policy.PartitionOf(region) + ":execute-api:" + region + ":"
-}
-
-// knowPlace adds to k the condition keys that depend on where a request arrives, such as aws:SourceVpce and
-// aws:SourceVpc. For the public listener, it marks them as absent.
+// knowPlace adds to k the condition keys that depend on where a request arrives.
 func knowPlace(k *policy.Known, p place) {
-	k.SetAbsent(policy.KeySourceVpcARN)
+	var at known.Place
 	if p.vpc != (place{}).vpc {
-		k.Set(policy.KeySourceVpcARN, p.vpc.Value())
+		at.VPCARN = p.vpc.Value()
 	}
-	if p.endpoint == (place{}).endpoint {
-		k.SetAbsent(policy.KeySourceVpce)
-		k.SetAbsent(policy.KeySourceVpc)
-		k.SetAbsent(policy.KeyVpcSourceIP)
-		return
+	if p.endpoint != (place{}).endpoint {
+		at.Endpoint = p.endpoint.Value().id
+		at.VPC = p.endpoint.Value().vpc
 	}
-	k.Set(policy.KeySourceVpce, p.endpoint.Value().id)
-	k.Set(policy.KeySourceVpc, p.endpoint.Value().vpc)
+	at.AddTo(k)
 }
 
 // bind partly evaluates the stage's policy with the values that all anonymous requests to the stage share,
@@ -122,7 +90,7 @@ func (s *Stage) bind() {
 // such as aws:SourceVpce, and stores the simplified program in e.bound. The VPC's ARN is not among the
 // values, because it comes from another resource.
 func (e *Endpoint) bind() {
-	k := edgeKnows(e.Region)
+	k := known.InRegion(e.Region)
 	k.Set(policy.KeySourceVpce, e.ID)
 	k.Set(policy.KeySourceVpc, e.VPC)
 	e.bound, e.place = e.Policy.Bind(&k), unique.Make(endpointPlace{e.ID, e.VPC})

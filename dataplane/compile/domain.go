@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/dataplane/policy"
+	"github.com/posternhq/postern/dataplane/policy/known"
 	"github.com/posternhq/postern/dataplane/route"
 	"github.com/posternhq/postern/internal/aws/routingrule"
 	"github.com/posternhq/postern/internal/aws/tlspolicy"
@@ -55,7 +56,7 @@ func compileDomain(m *edgev1.Domain) (*Domain, error) {
 	}
 	if d.Private {
 		_, name, _ := strings.Cut(d.ID, ":")
-		arn := arnPrefix(d.Region) + m.GetAccount() + ":/domainnames/" + name
+		arn := known.ARNPrefix(d.Region) + m.GetAccount() + ":/domainnames/" + name
 		d.ARN = []byte(arn)
 		d.ConditionKeys = map[string][]string{ViaDomainARNKey: {arn}}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/posternhq/postern/dataplane/policy/known"
 	"github.com/posternhq/postern/dataplane/usage"
 	"github.com/posternhq/postern/internal/aws/issuer"
 	"github.com/posternhq/postern/internal/aws/lambda"
@@ -256,7 +257,7 @@ func compileAPI(m *edgev1.Api) (*API, error) {
 		Region:  m.GetRegion(),
 		Type:    m.GetEndpointType(),
 		Owner:   "account/" + m.GetAccount() + "/" + m.GetRegion(),
-		ARN:     arnPrefix(m.GetRegion()) + m.GetAccount() + ":" + m.GetId(),
+		ARN:     known.ARNPrefix(m.GetRegion()) + m.GetAccount() + ":" + m.GetId(),
 
 		Security:     tlspolicy.Policy(m.GetSecurityPolicy()),
 		StrictAccess: m.GetStrictAccess(),

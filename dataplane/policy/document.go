@@ -107,3 +107,9 @@ func (d *Document) Sid(i int) string {
 	}
 	return ""
 }
+
+// Line returns the line on which statement i begins, counted from 1.
+func (d *Document) Line(i int) int {
+	line, _ := d.src.position(d.statements[i].offset)
+	return line
+}
