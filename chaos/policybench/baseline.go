@@ -15,6 +15,7 @@ import (
 
 	"github.com/posternhq/postern/chaos/estimate"
 	"github.com/posternhq/postern/internal/display/wording"
+	"github.com/posternhq/postern/internal/evidence"
 	"github.com/posternhq/postern/internal/usageerr"
 )
 
@@ -29,17 +30,27 @@ const (
 
 const decideBenchmark = "BenchmarkDecide"
 
+// classPrefix precedes the class in the name of a benchmark.
+const classPrefix = "/requests="
+
 // machineKeys are the configuration keys that describe the machine. workloadKey identifies what was measured.
 var machineKeys = []string{"goos", "goarch", "cpu"}
 
 const workloadKey = "workload"
 
+// decisionsKey identifies which requests were allowed. It is a comment, because benchstat does not compare files whose
+// configuration differs.
+const decisionsKey = "# decisions"
+
 // methodKey identifies how the times were measured. Times of different methods are not comparable.
 const methodKey = "method"
 
 const (
-	// currentMethod times requests that are in the CPU's cache.
-	currentMethod = "cached-requests"
+	// currentMethod times each class of requests, with the policies in the form that an edge runs.
+	currentMethod = "by-decision"
+	// mixedMethod timed all requests together, with the policies as they are written. A comparison with such a
+	// baseline repeats that measurement.
+	mixedMethod = "cached-requests"
 	// firstMethod included the time to load each request from memory. Its files do not name a method.
 	firstMethod = "uncached-requests"
 )
@@ -59,12 +70,18 @@ func (c *Config) describeSetup(subjects []*subject) map[string]string {
 		}
 	}
 	return map[string]string{
-		"goos":      runtime.GOOS,
-		"goarch":    runtime.GOARCH,
-		"cpu":       cpuModel(),
-		methodKey:   currentMethod,
-		workloadKey: fmt.Sprintf("%x", hash.Sum(nil)[:8]),
+		"goos":       runtime.GOOS,
+		"goarch":     runtime.GOARCH,
+		"cpu":        cpuModel(),
+		methodKey:    currentMethod,
+		workloadKey:  fmt.Sprintf("%x", hash.Sum(nil)[:8]),
+		decisionsKey: hashDecisions(subjects[0]),
 	}
+}
+
+func hashDecisions(s *subject) string {
+	sum := sha256.Sum256(fmt.Append(nil, s.decided))
+	return fmt.Sprintf("%x", sum[:8])
 }
 
 // cpuModel returns the CPU's name if the system has /proc/cpuinfo and lists the name there.
@@ -80,9 +97,12 @@ func cpuModel() string {
 }
 
 // benchmark returns the name of one of the subject's benchmarks in a saved run.
-func (s *subject) benchmark(kind string, processors int) string {
+func (s *subject) benchmark(kind string, class Class, processors int) string {
 	if s.name != "" {
 		kind += "/" + s.name
+	}
+	if class != "" {
+		kind += classPrefix + string(class)
 	}
 	// Always append the number of cores. Otherwise, the 100 in a name such as W3-100 would be read as that number.
 	return fmt.Sprintf("%s-%d", kind, processors)
@@ -93,19 +113,21 @@ func (b *Benchmark) FormatRuns() string { return formatRuns(b.setup, b.subjects)
 
 func formatRuns(setup map[string]string, subjects []*subject) string {
 	var b strings.Builder
-	for _, key := range slices.Concat(machineKeys, []string{workloadKey, methodKey}) {
+	for _, key := range slices.Concat(machineKeys, []string{workloadKey, methodKey, decisionsKey}) {
 		fmt.Fprintf(&b, "%s: %s\n", key, wording.Quoted(setup[key]))
 	}
 	for _, s := range subjects {
-		for _, series := range s.series {
-			for _, r := range series.runs {
-				fmt.Fprintf(&b, "%s\t%d\t%.3f ns/op\t%.3f %s\t%g B/op\t%g allocs/op\t%g %s\n",
-					s.benchmark(decideBenchmark, series.processors), r.Decisions,
-					r.NS, r.CPU, unitCPU, r.Bytes, r.Allocations, r.Elsewhere, unitElsewhere)
+		for _, processors := range s.processors() {
+			for _, class := range append([]Class{""}, s.classes()...) {
+				for _, r := range s.seriesOf(class, processors).runs {
+					fmt.Fprintf(&b, "%s\t%d\t%.3f ns/op\t%.3f %s\t%g B/op\t%g allocs/op\t%g %s\n",
+						s.benchmark(decideBenchmark, class, processors), r.Decisions,
+						r.NS, r.CPU, unitCPU, r.Bytes, r.Allocations, r.Elsewhere, unitElsewhere)
+				}
 			}
 		}
 		for _, ns := range s.compileNS {
-			fmt.Fprintf(&b, "%s\t1\t%.0f ns/op\n", s.benchmark("BenchmarkCompile", 1), ns)
+			fmt.Fprintf(&b, "%s\t1\t%.0f ns/op\n", s.benchmark("BenchmarkCompile", "", 1), ns)
 		}
 	}
 	return b.String()
@@ -116,6 +138,8 @@ type savedRuns struct {
 	setup map[string]string
 	// series contains the runs of each benchmark of decisions, by its name. Only CPU and Elsewhere are set.
 	series map[string]*series
+	// incomparable explains why no run can be compared, or is empty.
+	incomparable string
 }
 
 // parseRuns parses saved runs. The text may consist of several files with the same configuration.
@@ -138,7 +162,7 @@ func parseRuns(text string) (*savedRuns, error) {
 		case strings.HasPrefix(line, decideBenchmark):
 			saved.setup[methodKey] = method
 			err = saved.add(strings.Fields(line))
-		case key != workloadKey && !slices.Contains(machineKeys, key):
+		case key != workloadKey && key != decisionsKey && !slices.Contains(machineKeys, key):
 			// The format allows any other line.
 		case saved.setup[key] != "" && saved.setup[key] != value:
 			err = fmt.Errorf("the file mixes runs whose %s differs", key)
@@ -182,18 +206,17 @@ func (s *savedRuns) add(fields []string) error {
 }
 
 // SetBaseline parses the saved runs with which to compare. It returns a usage error unless the text has enough runs of
-// exactly the benchmarks that are about to run. The name identifies the baseline in messages.
+// the benchmarks that are about to run. The name identifies the baseline in messages.
 func (b *Benchmark) SetBaseline(name, text string) error {
 	saved, err := parseRuns(text)
 	if err == nil {
-		err = saved.match(b.setup, b.subjects)
+		err = b.match(saved)
 	}
 	if err != nil {
 		return usageerr.Errorf("%s: %w", name, err)
 	}
-	if method := saved.setup[methodKey]; method != currentMethod {
-		b.config.Logf("warning: %s was measured with the method %q, but this version uses %q; save the baseline again",
-			name, method, currentMethod)
+	if saved.incomparable != "" {
+		b.config.Logf("warning: %s is not comparable, because %s; save the baseline again", name, saved.incomparable)
 	}
 	for _, key := range machineKeys {
 		if saved.setup[key] == b.setup[key] {
@@ -210,29 +233,83 @@ func (b *Benchmark) SetBaseline(name, text string) error {
 }
 
 // match returns an error unless the saved runs measured the same work as the subjects will.
-func (s *savedRuns) match(setup map[string]string, subjects []*subject) error {
+func (b *Benchmark) match(s *savedRuns) error {
+	subjects := b.subjects
+	setup := b.setup
+	if len(b.config.Policies) == 0 {
+		// An older release has fewer built-in workloads.
+		shared := slices.DeleteFunc(slices.Clone(subjects), func(w *subject) bool { return w.facts.Workload != "" && s.lacks(w) })
+		if len(shared) > 0 && len(shared) < len(subjects) {
+			subjects = shared
+			setup = b.config.describeSetup(shared)
+		}
+	}
+	required := []Class{""}
 	unused := maps.Clone(s.series)
 	for _, subject := range subjects {
-		for _, series := range subject.series {
-			name := subject.benchmark(decideBenchmark, series.processors)
-			saved := s.series[name]
-			if saved == nil {
-				return fmt.Errorf("has no runs of %s; save the baseline with the same policy flags and --processors", name)
+		sameDecisions := subject.facts.Workload != "" || s.setup[decisionsKey] == setup[decisionsKey]
+		if s.setup[methodKey] == currentMethod && sameDecisions {
+			required = append([]Class{""}, subject.classes()...)
+		}
+		for _, processors := range subject.processors() {
+			for _, class := range []Class{"", Allowed, Denied} {
+				name := subject.benchmark(decideBenchmark, class, processors)
+				saved := s.series[name]
+				if saved == nil && slices.Contains(required, class) {
+					return fmt.Errorf("has no runs of %s; save the baseline with the same policy flags and --processors", name)
+				}
+				if saved != nil && len(saved.runs) < estimate.MinRuns {
+					return fmt.Errorf("has %s of %s, but a comparison needs at least %d; save the baseline with a higher --count",
+						wording.Counted(len(saved.runs), "run"), name, estimate.MinRuns)
+				}
+				delete(unused, name)
 			}
-			if len(saved.runs) < estimate.MinRuns {
-				return fmt.Errorf("has %s of %s, but a comparison needs at least %d; save the baseline with a higher --count",
-					wording.Counted(len(saved.runs), "run"), name, estimate.MinRuns)
-			}
-			delete(unused, name)
 		}
 	}
 	if len(unused) > 0 {
 		return fmt.Errorf("has runs of %s, which this command would not measure; use the same --processors",
 			slices.Min(slices.Collect(maps.Keys(unused))))
 	}
-	if s.setup[workloadKey] != setup[workloadKey] {
+	switch method := s.setup[methodKey]; {
+	case method != currentMethod && method != mixedMethod:
+		s.incomparable = fmt.Sprintf("it used the method %q", method)
+	case method == mixedMethod && b.config.generates():
+		s.incomparable = "its release generated other requests, with shorter values"
+	case s.setup[workloadKey] != setup[workloadKey]:
 		return errors.New("was measured with other requests, another --bind or other kinds of policies; " +
 			"generated requests change with the policy, so give both commands the same --requests")
 	}
 	return nil
+}
+
+// find returns the saved series of a class, if there is a comparable one. s may be nil.
+func (s *savedRuns) find(of *subject, class Class, processors int) []*series {
+	name := of.benchmark(decideBenchmark, class, processors)
+	if s == nil || s.incomparable != "" || s.series[name] == nil {
+		return nil
+	}
+	return []*series{s.series[name]}
+}
+
+func (s *savedRuns) lacks(of *subject) bool { return s.find(of, "", of.series[0].processors) == nil }
+
+// describeGaps records what could not be compared with the saved runs.
+func (s *savedRuns) describeGaps(result *evidence.Result, subjects []*subject) {
+	switch first := subjects[0]; {
+	case s.incomparable != "":
+		result.Require("The baseline was measured with the same method").
+			Miss("The baseline's times are not comparable, because %s; save it again with this version.", s.incomparable)
+		return
+	case s.setup[methodKey] == mixedMethod:
+		result.Exclude("Allowed and denied requests were not compared apart. The baseline's release measured them together, " +
+			"with the policy as it is written, so the comparison does the same. Save the baseline again.")
+	case first.facts.Workload == "" && s.setup[decisionsKey] != hashDecisions(first):
+		result.Exclude("Some decisions have changed, so the allowed and the denied requests are not those of the baseline. " +
+			"To compare the same requests, give both policies to one command.")
+	}
+	for _, subject := range subjects {
+		if s.lacks(subject) {
+			result.Exclude("%s was not compared, because the baseline has no runs of it.", subject.name)
+		}
+	}
 }

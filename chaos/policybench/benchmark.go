@@ -8,6 +8,7 @@ package policybench
 
 import (
 	"context"
+	"runtime"
 	"slices"
 	"time"
 
@@ -41,12 +42,14 @@ type Config struct {
 
 	// Processors lists the numbers of CPU cores to measure with.
 	Processors []int
-	// Duration is the time for each policy and number of cores. It is divided among the Runs.
+	// Duration is the time for each policy and number of cores. It is divided among the Runs and the classes of requests.
 	Duration time.Duration
 	Runs     int
+	// Costs also measures which statements take the most time.
+	Costs bool
 
 	// MaxSlowdown limits the growth of a decision's mean CPU time in percent, and MaxTime limits that time itself.
-	// Either may be nil.
+	// They apply to each class of requests. Either may be nil.
 	MaxSlowdown *float64
 	MaxTime     *time.Duration
 	// Accept names the doubts that do not make the result inconclusive.
@@ -77,6 +80,9 @@ func (c *Config) reporter(p Progress) func(elapsed time.Duration) {
 	}
 }
 
+// generates reports whether the requests are generated for the policies.
+func (c *Config) generates() bool { return len(c.Policies) > 0 && len(c.Requests) == 0 }
+
 func (c *Config) hasLimit() bool { return c.MaxSlowdown != nil || c.MaxTime != nil }
 
 // Benchmark is one measurement with its results. It is not safe for concurrent use.
@@ -101,8 +107,9 @@ func New(c Config) (*Benchmark, error) {
 		}
 		s.clock = clockCost()
 		for _, p := range c.Processors {
-			if !slices.ContainsFunc(s.series, func(other *series) bool { return other.processors == p }) {
-				s.series = append(s.series, &series{processors: p})
+			s.seriesOf("", p)
+			for _, class := range s.classes() {
+				s.seriesOf(class, p)
 			}
 		}
 	}
@@ -115,31 +122,66 @@ func New(c Config) (*Benchmark, error) {
 func (b *Benchmark) Measure(ctx context.Context) error {
 	duration := b.config.Duration / time.Duration(b.config.Runs)
 	if len(b.config.Policies) == 0 && len(b.config.Workloads) == 0 {
-		// There are eight built-in workloads, so each gets only a quarter of the time.
+		// There are many built-in workloads, so each gets only a quarter of the time.
 		duration /= 4
 	}
-	duration = max(duration, time.Millisecond)
-	progress := Progress{Runs: b.config.Runs * len(b.subjects) * len(b.config.Processors), Length: duration}
+	var progress Progress
+	// Pairing adds the series that only a comparison needs.
+	for _, s := range b.subjects {
+		b.config.pairs(s, b.subjects[0], b.baseline)
+	}
+	most := 1
+	for _, s := range b.subjects {
+		progress.Runs += b.config.Runs * len(s.series)
+		most = max(most, len(s.series)/len(s.processors()))
+	}
+	progress.Length = max(duration/time.Duration(most), time.Millisecond)
 	order := slices.Clone(b.subjects)
 	for range b.config.Runs {
 		for _, s := range order {
-			programs, err := s.timeCompile(duration / 20)
-			if err != nil {
+			if err := b.runOnce(ctx, s, &progress); err != nil {
 				return err
-			}
-			for _, series := range s.series {
-				r := runner{programs: programs, queries: s.queries, clock: s.clock}
-				run, latencies, err := r.run(ctx, series.processors, duration, b.config.reporter(progress))
-				if err != nil {
-					return err
-				}
-				series.runs = append(series.runs, run)
-				series.latencies.add(&latencies)
-				progress.Done++
 			}
 		}
 		// Reverse the order, so that no subject always runs first.
 		slices.Reverse(order)
+	}
+	if !b.config.Costs {
+		return nil
+	}
+	for _, s := range b.subjects {
+		for _, class := range s.classes() {
+			if err := s.measureCosts(ctx, class, max(leastScreening, b.config.Duration)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// runOnce adds a run to each series of a subject.
+func (b *Benchmark) runOnce(ctx context.Context, s *subject, progress *Progress) error {
+	programs, err := s.timeCompile(progress.Length / 10)
+	if err != nil {
+		return err
+	}
+	sources, err := s.newSources()
+	if err != nil {
+		return err
+	}
+	runtime.GC()
+	for _, series := range s.series {
+		r := runner{programs: programs, sources: sources, members: series.members, clock: s.clock}
+		if series.asWritten {
+			r.programs = slices.Repeat(programs[:1], len(programs))
+		}
+		run, latencies, err := r.run(ctx, series.processors, progress.Length, b.config.reporter(*progress))
+		if err != nil {
+			return err
+		}
+		series.runs = append(series.runs, run)
+		series.latencies.add(&latencies)
+		progress.Done++
 	}
 	return nil
 }
@@ -158,7 +200,11 @@ func (b *Benchmark) RenderSVG() string {
 		return drawComparison(b.Summaries())
 	}
 	first := b.subjects[0]
-	return drawChart(first.summary(), &first.series[0].latencies)
+	var latencies []*histogram
+	for _, class := range first.classes() {
+		latencies = append(latencies, &first.seriesOf(class, b.config.Processors[0]).latencies)
+	}
+	return drawChart(first.summary(), latencies)
 }
 
 // Judge compares the runs with the limits, and with the old policy or the baseline. The report's evidence begins with

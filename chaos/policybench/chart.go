@@ -11,21 +11,20 @@ import (
 
 // These are the coordinates of the two benchmark charts.
 const (
-	chartWidth  = 760
-	chartHeight = 310
+	chartWidth = 760
+	// classHeight is the height of the row for one class of requests.
+	classHeight = 265
 	plotTop     = 70
 	plotHeight  = 200
 	// leftPlot is the latency chart.
 	leftPlot = 60
 	// rightPlot is the throughput chart.
-	rightPlot  = 450
-	plotWidth  = 270
-	plotBottom = plotTop + plotHeight
+	rightPlot = 450
+	plotWidth = 270
 )
 
-// drawChart draws the latencies of the first run and the throughput of all
-// runs.
-func drawChart(a *Summary, latencies *histogram) string {
+// drawChart draws a row for each class of requests, with the latencies of the first run and the throughput of all runs.
+func drawChart(a *Summary, latencies []*histogram) string {
 	what := wording.Counted(a.Statements, "statement") + ", " + wording.Counted(a.Requests, "request")
 	if a.Bound {
 		what += ", bound"
@@ -34,18 +33,23 @@ func drawChart(a *Summary, latencies *histogram) string {
 		what = a.label() + ", " + what
 	}
 	title := "postern policy bench: " + what
-	d := chart.New(chartWidth, chartHeight, title)
+	d := chart.New(chartWidth, 45+classHeight*len(a.Classes), title)
 	d.Text(leftPlot, 26, chart.Start, 15, title)
-	drawLatencies(d, a.Runs[0], latencies)
-	drawThroughput(d, a.Runs)
+	for i, class := range a.Classes {
+		top := float64(plotTop + i*classHeight)
+		drawLatencies(d, top, class, latencies[i])
+		drawThroughput(d, top, class.Runs)
+	}
 	return d.String()
 }
 
 // drawLatencies draws a histogram of the measured latencies on a logarithmic axis. It leaves out the
 // slowest measurements.
-func drawLatencies(d *chart.Drawing, run Run, h *histogram) {
-	d.Text(leftPlot, plotTop-16, chart.Start, 12,
-		fmt.Sprintf("ns per decision (means of batches of %d, %s)", run.Batch, wording.Counted(run.Processors, "processor")))
+func drawLatencies(d *chart.Drawing, top float64, class ClassSummary, h *histogram) {
+	bottom := top + plotHeight
+	run := class.Runs[0]
+	d.Text(leftPlot, top-16, chart.Start, 12,
+		fmt.Sprintf("%s: ns per decision (means of %d, %s)", class.Class, run.Batch, wording.Counted(run.Processors, "processor")))
 	first, last := -1, 0
 	// Cut off a long tail, which would squeeze the rest of the histogram.
 	beyond := min(run.P999*1.1, run.P99*4)
@@ -69,10 +73,10 @@ func drawLatencies(d *chart.Drawing, run Run, h *histogram) {
 	for i := first; i <= last && i < len(h.counts); i++ {
 		if n := h.counts[i]; n > 0 {
 			height := plotHeight * float64(n) / float64(most)
-			d.Bar(x(float64(i)), plotBottom-height, math.Max(step*0.9, 0.5), height, chart.Series(0))
+			d.Bar(x(float64(i)), bottom-height, math.Max(step*0.9, 0.5), height, chart.Series(0))
 		}
 	}
-	d.Line(leftPlot, plotBottom, leftPlot+plotWidth, plotBottom, chart.Ink)
+	d.Line(leftPlot, bottom, leftPlot+plotWidth, bottom, chart.Ink)
 	position := func(ns float64) float64 { return x((math.Log2(ns) - leastDoubling) * stepsPerDoubling) }
 	low, high := h.at(first), h.at(last)
 	right := math.Inf(-1)
@@ -82,8 +86,8 @@ func drawLatencies(d *chart.Drawing, run Run, h *histogram) {
 		if at < right {
 			continue
 		}
-		d.Line(at, plotBottom, at, plotBottom+4, chart.Ink)
-		d.Text(at, plotBottom+17, chart.Middle, 11, strconv.FormatFloat(tick, 'g', 4, 64))
+		d.Line(at, bottom, at, bottom+4, chart.Ink)
+		d.Text(at, bottom+17, chart.Middle, 11, strconv.FormatFloat(tick, 'g', 4, 64))
 		right = at + 36
 	}
 	for i, p := range []struct {
@@ -91,14 +95,15 @@ func drawLatencies(d *chart.Drawing, run Run, h *histogram) {
 		ns   float64
 	}{{"p50", run.P50}, {"p99", run.P99}} {
 		at := position(p.ns)
-		d.Line(at, plotTop, at, plotBottom, chart.Series(1))
-		d.Text(at+3, plotTop+9+12*float64(i), chart.Start, 10, p.name+" "+FormatNumber(p.ns))
+		d.Line(at, top, at, bottom, chart.Series(1))
+		d.Text(at+3, top+9+12*float64(i), chart.Start, 10, p.name+" "+FormatNumber(p.ns))
 	}
 }
 
 // drawThroughput draws a bar for each number of processors.
-func drawThroughput(d *chart.Drawing, runs []Run) {
-	d.Text(rightPlot, plotTop-16, chart.Start, 12, "million decisions/s by number of processors")
+func drawThroughput(d *chart.Drawing, top float64, runs []Run) {
+	bottom := top + plotHeight
+	d.Text(rightPlot, top-16, chart.Start, 12, "million decisions/s by number of processors")
 	most := 0.0
 	for _, r := range runs {
 		most = max(most, r.PerSecond)
@@ -108,13 +113,13 @@ func drawThroughput(d *chart.Drawing, runs []Run) {
 	for i, r := range runs {
 		at := rightPlot + step*(float64(i)+0.5)
 		height := plotHeight * 0.94 * r.PerSecond / most
-		d.Bar(at-width/2, plotBottom-height, width, height, chart.Series(2))
+		d.Bar(at-width/2, bottom-height, width, height, chart.Series(2))
 		if step >= 26 || i == len(runs)-1 {
-			d.Text(at, plotBottom-height-4, chart.Middle, 10, FormatNumber(r.PerSecond/1e6))
+			d.Text(at, bottom-height-4, chart.Middle, 10, FormatNumber(r.PerSecond/1e6))
 		}
 		if step >= 14 || i == 0 || i == len(runs)-1 {
-			d.Text(at, plotBottom+17, chart.Middle, 11, fmt.Sprint(r.Processors))
+			d.Text(at, bottom+17, chart.Middle, 11, fmt.Sprint(r.Processors))
 		}
 	}
-	d.Line(rightPlot, plotBottom, rightPlot+plotWidth, plotBottom, chart.Ink)
+	d.Line(rightPlot, bottom, rightPlot+plotWidth, bottom, chart.Ink)
 }

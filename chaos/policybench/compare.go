@@ -24,6 +24,8 @@ type Comparison struct {
 	// Policy names the new policy if there are several.
 	Policy     string `json:"policy,omitempty"`
 	Processors int    `json:"processors"`
+	// Class is empty for all requests together.
+	Class Class `json:"class,omitempty"`
 	// Old and Change are nil if there are no older runs.
 	Old    *estimate.Interval `json:"old_cpu_ns,omitempty"`
 	New    estimate.Interval  `json:"cpu_ns"`
@@ -65,38 +67,48 @@ func (c *Config) compare(subjects []*subject, baseline *savedRuns, result eviden
 		}
 	}
 	for _, s := range subjects {
-		for i, now := range s.series {
-			var old *series
-			switch {
-			case oldPolicy != nil:
-				old = oldPolicy.series[i]
-			case baseline != nil:
-				old = baseline.series[s.benchmark(decideBenchmark, now.processors)]
-			case c.MaxTime == nil:
+		for _, p := range c.pairs(s, oldPolicy, baseline) {
+			if len(p.old) == 0 && c.MaxTime == nil && (baseline == nil || p.class != "") {
 				continue
 			}
-			one := Comparison{Workload: s.facts.Workload, Processors: now.processors, New: estimate.Median(now.each(cpuOf))}
+			one := Comparison{Workload: s.facts.Workload, Processors: p.now.processors, Class: p.class}
+			one.New = estimate.Median(p.now.each(cpuOf))
 			if len(subjects) > 1 {
 				one.Policy = s.facts.Policy
 			}
-			if old != nil && !old.unmeasured() && (baseline == nil || baseline.setup[methodKey] == currentMethod) {
-				one.Old = new(estimate.Median(old.each(cpuOf)))
-				one.Change = new(estimate.Change(old.each(cpuOf), now.each(cpuOf)))
+			var old *series
+			if len(p.old) > 0 {
+				old = slices.MaxFunc(p.old, func(a, b *series) int { return cmp.Compare(median(a.each(cpuOf)), median(b.each(cpuOf))) })
 			}
-			all.Evidence.Requirements = append(all.Evidence.Requirements, c.checkLimits(&one, old, now)...)
+			if old != nil && !old.unmeasured() {
+				one.Old = new(estimate.Median(old.each(cpuOf)))
+				one.Change = new(estimate.Change(old.each(cpuOf), p.now.each(cpuOf)))
+			}
+			all.Evidence.Requirements = append(all.Evidence.Requirements, c.checkLimits(&one, old, p.now)...)
 			all.Comparisons = append(all.Comparisons, one)
 		}
 	}
-	if baseline != nil && baseline.setup[methodKey] != currentMethod {
-		all.Evidence.Require("The baseline was measured with the same method").
-			Miss("The baseline's times are not comparable, because it used another method; save it again with this version.")
+	if baseline != nil {
+		baseline.describeGaps(&all.Evidence, subjects)
 	}
 	all.Evidence.Accept(c.Accept)
 	if c.hasLimit() {
-		all.Evidence.AddLimit("The limits apply to the mean of all requests, so single requests can take much longer.")
+		all.Evidence.AddLimit("The limits apply to the mean of each class of requests, so single requests can take much longer.")
 		all.Verdict = verdicts[all.Evidence.Status()]
 	}
 	return all
+}
+
+// pairs returns the series of a subject that are judged. first is the old policy if there are several policies.
+func (c *Config) pairs(s, first *subject, baseline *savedRuns) (pairs []pair) {
+	for _, processors := range s.processors() {
+		if len(c.Policies) > 1 {
+			pairs = append(pairs, s.pairWithPolicy(first, processors)...)
+		} else {
+			pairs = append(pairs, s.pairWithBaseline(baseline, processors)...)
+		}
+	}
+	return pairs
 }
 
 // unmeasured reports whether the clock did not advance during the decisions of some run.
@@ -105,12 +117,12 @@ func (s *series) unmeasured() bool { return slices.Min(s.each(cpuOf)) <= 0 }
 // checkLimits returns a requirement for each limit, and stores their verdict in the comparison.
 func (c *Config) checkLimits(one *Comparison, old, now *series) []*evidence.Requirement {
 	var limits evidence.Result
-	if c.MaxTime != nil {
+	if c.MaxTime != nil && !now.asWritten {
 		r := limits.Require("%s: the mean time of a decision is at most %v", one.Name(), *c.MaxTime)
 		found := fmt.Sprintf("%s: a decision takes on average %s to %s ns", one.Name(), FormatNumber(one.New.Low), FormatNumber(one.New.High))
 		checkInterval(r, one.New, float64(*c.MaxTime), found, fmt.Sprint("--max-time ", *c.MaxTime))
 	}
-	if c.MaxSlowdown != nil {
+	if c.MaxSlowdown != nil && old != nil {
 		r := limits.Require("%s: the mean time of a decision grows by at most %g%%", one.Name(), *c.MaxSlowdown)
 		if one.Change != nil {
 			found := fmt.Sprintf("%s: the time changed by %+.1f%% to %+.1f%%", one.Name(), one.Change.Low, one.Change.High)
@@ -144,12 +156,16 @@ func checkInterval(r *evidence.Requirement, i estimate.Interval, limit float64, 
 	}
 }
 
-// Name returns the workload or the policy, and the number of CPU cores. It omits a single core after a name.
+// Name returns the workload or the policy, the number of CPU cores, and the class. It omits a single core after a name.
 func (c *Comparison) Name() string {
 	name := cmp.Or(c.Workload, c.Policy)
 	cores := wording.Counted(c.Processors, "processor")
 	if name != "" && c.Processors > 1 {
-		return name + " on " + cores
+		name += " on " + cores
 	}
-	return cmp.Or(name, cores)
+	name = cmp.Or(name, cores)
+	if c.Class != "" {
+		name += ", " + string(c.Class)
+	}
+	return name
 }

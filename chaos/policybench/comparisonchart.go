@@ -7,10 +7,10 @@ import (
 
 // These are the coordinates of the chart that compares policies.
 const (
-	comparisonWidth = 900
+	comparisonWidth = 920
 	// timeAxis and throughputAxis are the left ends of the bars.
 	timeAxis       = 240
-	throughputAxis = 540
+	throughputAxis = 560
 	longestBar     = 220
 	barHeight      = 16
 	barSpacing     = 20
@@ -19,9 +19,9 @@ const (
 	maxLabelLength = 32
 )
 
-// drawComparison draws a row for each policy, with its CPU time, and its throughput for each number of cores.
+// drawComparison draws a row for each policy, with the CPU time of each class, and its throughput for each number of cores.
 func drawComparison(summaries []*Summary) string {
-	rowHeight := len(summaries[0].Runs)*barSpacing + rowGap
+	rowHeight := max(len(summaries[0].Runs), 2)*barSpacing + rowGap
 	bottom := plotTop + len(summaries)*rowHeight - rowGap
 	const title = "postern policy bench"
 	d := chart.New(comparisonWidth, bottom+20, title)
@@ -32,7 +32,9 @@ func drawComparison(summaries []*Summary) string {
 	longestTime := 1.0
 	highestRate := 1.0
 	for _, a := range summaries {
-		longestTime = max(longestTime, a.Runs[0].CPU)
+		for _, class := range a.Classes {
+			longestTime = max(longestTime, class.Runs[0].CPU)
+		}
 		for _, r := range a.Runs {
 			highestRate = max(highestRate, r.PerSecond)
 		}
@@ -40,7 +42,14 @@ func drawComparison(summaries []*Summary) string {
 	for row, a := range summaries {
 		top := float64(plotTop + row*rowHeight)
 		d.Text(timeAxis-8, top+12, chart.End, 12, shortenLabel(a.label()))
-		drawLabelledBar(d, timeAxis, top, a.Runs[0].CPU/longestTime, FormatNumber(a.Runs[0].CPU), chart.Series(0))
+		for i, class := range a.Classes {
+			ns := class.Runs[0].CPU
+			style := chart.Series(0)
+			if class.Class == Denied {
+				style = chart.Series(1)
+			}
+			drawLabelledBar(d, timeAxis, top+float64(i*barSpacing), ns/longestTime, FormatNumber(ns)+" "+string(class.Class), style)
+		}
 		for i, r := range a.Runs {
 			label := FormatNumber(r.PerSecond/1e6) + " on " + wording.Counted(r.Processors, "processor")
 			drawLabelledBar(d, throughputAxis, top+float64(i*barSpacing), r.PerSecond/highestRate, label, chart.Series(2))

@@ -28,10 +28,13 @@ func (r Report) Conclusion(summaries []*Summary) string {
 
 // describePolicies compares each new policy with the old policy, for the first number of cores.
 func describePolicies(comparisons []Comparison, old *Summary, others []*Summary) string {
-	perPolicy := len(comparisons) / len(others)
 	var sentences []string
-	for i, other := range others {
-		sentences = append(sentences, describeChange(comparisons[i*perPolicy], other.Policy, old.Policy))
+	for i, c := range comparisons {
+		// The classes follow the comparison of all requests, and replace it.
+		hasClasses := c.Class == "" && i+1 < len(comparisons) && comparisons[i+1].Class != ""
+		if c.Processors == comparisons[0].Processors && !hasClasses {
+			sentences = append(sentences, describeChange(c, cmp.Or(c.Policy, others[0].Policy), old.Policy))
+		}
 	}
 	return strings.Join(sentences, " ")
 }
@@ -39,6 +42,9 @@ func describePolicies(comparisons []Comparison, old *Summary, others []*Summary)
 func describeChange(c Comparison, subject, reference string) string {
 	if c.Change == nil {
 		return fmt.Sprintf("%s takes %s ns per decision, and %s has no usable time.", subject, FormatNumber(c.New.Center), reference)
+	}
+	if c.Class != "" {
+		reference += " for " + string(c.Class) + " requests"
 	}
 	times := fmt.Sprintf("%s and %s ns per decision", FormatNumber(c.New.Center), FormatNumber(c.Old.Center))
 	if c.Change.ContainsZero() {
@@ -74,8 +80,12 @@ func describeRange(summaries []*Summary) string {
 func describeScaling(a *Summary) string {
 	first := a.Runs[0]
 	last := a.Runs[len(a.Runs)-1]
-	result := fmt.Sprintf("A decision takes %s ns of CPU time. The throughput on %s is %s million decisions/s",
-		FormatNumber(first.CPU), wording.Counted(last.Processors, "processor"), FormatNumber(last.PerSecond/1e6))
+	apart := ""
+	if len(a.Classes) > 1 {
+		apart = fmt.Sprintf(": %s if it allows, and %s if it denies", a.CPUOf(Allowed, 0), a.CPUOf(Denied, 0))
+	}
+	result := fmt.Sprintf("A decision takes %s ns of CPU time%s. The throughput on %s is %s million decisions/s",
+		FormatNumber(first.CPU), apart, wording.Counted(last.Processors, "processor"), FormatNumber(last.PerSecond/1e6))
 	if len(a.Runs) > 1 {
 		result += fmt.Sprintf(", %.2f times that on %d", a.Speedup(last), first.Processors)
 	}

@@ -19,6 +19,9 @@ func (c *Config) describeCoverage(result *evidence.Result, subjects []*subject) 
 		result.AddLimit("The requests were generated, and real requests can take longer. Pass real requests with --requests.")
 		excludeForeignRequests(result, subjects)
 	}
+	for _, s := range subjects {
+		c.describeSubject(result, s)
+	}
 	if !c.hasLimit() {
 		result.AddLimit("No limit was checked. Set a limit with --max-time or --max-slowdown.")
 	}
@@ -26,6 +29,30 @@ func (c *Config) describeCoverage(result *evidence.Result, subjects []*subject) 
 		result.Exclude("An edge can be slower, because it binds only the action, the stage, the region, the endpoint and its VPC.")
 	}
 	result.AddLimit("The times exclude building requests, verifying signatures and compiling policies.")
+}
+
+// describeSubject lists what was left out for one policy or workload.
+func (c *Config) describeSubject(result *evidence.Result, s *subject) {
+	name := s.main.name
+	for _, class := range []Class{Allowed, Denied} {
+		if len(s.members(class)) == 0 {
+			result.Exclude("No request is %s by %s, so the time of such requests was not measured.", class, name)
+		}
+	}
+	if c.hasLimit() && c.generates() && s.known == nil && len(s.members(Allowed)) == 0 && len(s.main.withEffect(policy.Allow)) > 0 {
+		result.Require("An allowed request was measured for %s", name).
+			Miss("%s allows none of the generated requests; pass an allowed request with --requests.", name)
+	}
+	if s.facts.Specialized > 0 {
+		result.AddLimit("Signed requests can take longer, because an edge specializes policies only for anonymous requests.")
+	}
+	if s.tooManyVariants {
+		result.Exclude("An edge can be faster, because the requests name too many APIs and stages to prepare %s for each.", name)
+	}
+	if s.unscreened > 0 {
+		result.Exclude("The cost of the last %s of %s was not measured; raise --for above %v.",
+			wording.Counted(s.unscreened, "statement"), name, max(leastScreening, c.Duration))
+	}
 }
 
 // excludeForeignRequests names the policies whose time is mostly that of requests which were generated for other policies.
@@ -76,10 +103,8 @@ func (c *Config) excludeUnreached(result *evidence.Result, subjects []*subject) 
 // Documents returns all policies that the benchmark evaluates.
 func (b *Benchmark) Documents() (docs []*policy.Document) {
 	for _, s := range b.subjects {
-		for _, f := range append([]*Policy{s.main, s.endpoint}, s.identities...) {
-			if f != nil {
-				docs = append(docs, f.doc)
-			}
+		for _, f := range s.policies() {
+			docs = append(docs, f.doc)
 		}
 	}
 	return docs

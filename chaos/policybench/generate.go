@@ -1,9 +1,10 @@
 package policybench
 
 import (
-	"encoding/json"
 	"fmt"
 	"maps"
+	"slices"
+	"strings"
 
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/dataplane/policy/diff"
@@ -14,8 +15,8 @@ import (
 
 // These constants limit the work of generating one benchmark request per policy statement (see reach),
 // which costs a policy comparison of about a millisecond each. maxReached limits the statements that get a
-// request. maxDenies limits the Deny statements that a request tries to avoid. reachBudget limits the work
-// of one comparison.
+// request. maxDenies limits the Deny statements that a request avoids from the start, and also those that are
+// added later. reachBudget limits the work of one comparison.
 const (
 	maxReached  = 500
 	maxDenies   = 20
@@ -26,38 +27,20 @@ const (
 // request by comparing policies with and without the statement. For a long policy, it samples evenly spaced
 // statements. missed counts the statements that no API request can reach. All requests have the
 // values that options fix.
-func reach(doc *policy.Document, options diff.Options) (queries []*policy.Query, missed int, err error) {
-	text, err := doc.MarshalJSON()
+func reach(f *Policy, options diff.Options) (queries []*policy.Query, missed int, err error) {
+	list, err := f.split()
 	if err != nil {
 		return nil, 0, err
 	}
-	var parts struct {
-		Version   string          `json:"Version,omitempty"`
-		Statement json.RawMessage `json:"Statement"`
-	}
-	if err := json.Unmarshal(text, &parts); err != nil {
+	whole, err := f.compile()
+	if err != nil {
 		return nil, 0, err
 	}
-	var statements []json.RawMessage
-	if json.Unmarshal(parts.Statement, &statements) != nil {
-		statements = []json.RawMessage{parts.Statement}
-	}
-	var denies []json.RawMessage
-	for i, s := range statements {
-		if doc.View(i).Effect == policy.ExplicitDeny && len(denies) < maxDenies {
-			denies = append(denies, s)
-		}
-	}
+	denies := f.withEffect(policy.ExplicitDeny)
+	denies = denies[:min(len(denies), maxDenies)]
 	// only returns a request that is decided by a policy consisting of just the given statements.
-	only := func(statements ...json.RawMessage) (*policy.Query, error) {
-		if parts.Statement, err = json.Marshal(statements); err != nil {
-			return nil, err
-		}
-		text, err := json.Marshal(parts)
-		if err != nil {
-			return nil, err
-		}
-		part, err := policy.Parse(text)
+	only := func(statements ...int) (*policy.Query, error) {
+		part, err := list.only(statements...)
 		if err != nil {
 			return nil, err
 		}
@@ -72,17 +55,27 @@ func reach(doc *policy.Document, options diff.Options) (queries []*policy.Query,
 		}
 		return nil, nil
 	}
-	step := max(1, (len(statements)+maxReached-1)/maxReached)
-	for i := 0; i < len(statements); i += step {
+	step := max(1, (len(list.Statement)+maxReached-1)/maxReached)
+	allows := f.withEffect(policy.Allow)
+	for i := range list.Statement {
+		// The sample always includes an Allow statement.
+		if i%step != 0 && (len(allows) == 0 || i != allows[0]) {
+			continue
+		}
 		var q *policy.Query
 		// Prefer a request that no Deny statement matches.
-		if doc.View(i).Effect == policy.Allow && len(denies) > 0 {
-			if q, err = only(append([]json.RawMessage{statements[i]}, denies...)...); err != nil {
+		for slices.Contains(allows, i) && len(denies) > 0 {
+			if q, err = only(append([]int{i}, denies...)...); err != nil {
 				return nil, 0, err
 			}
+			deny, denied := deniedBy(whole, q)
+			if !denied || len(denies) == 2*maxDenies {
+				break
+			}
+			denies = append(denies, deny)
 		}
 		if q == nil {
-			if q, err = only(statements[i]); err != nil {
+			if q, err = only(i); err != nil {
 				return nil, 0, err
 			}
 		}
@@ -93,7 +86,49 @@ func reach(doc *policy.Document, options diff.Options) (queries []*policy.Query,
 		addGiven(q, options.Given)
 		queries = append(queries, q)
 	}
+	if len(denies) == 0 && len(queries) > 0 {
+		queries = append(queries, unmatched(whole, queries[0], options)...)
+	}
 	return queries, missed, nil
+}
+
+// unmatched derives a request that no statement matches from an allowed request, if a simple change suffices.
+func unmatched(p *policy.Program, allowed *policy.Query, options diff.Options) []*policy.Query {
+	_, _, path, _ := splitResource(allowed.Resource)
+	otherPath := *allowed
+	otherPath.Resource = strings.TrimSuffix(allowed.Resource, path) + "unlisted"
+	stranger := policy.Query{Action: allowed.Action, Resource: allowed.Resource}
+	addGiven(&stranger, options.Given)
+	for _, q := range []*policy.Query{&otherPath, &stranger} {
+		r, err := q.Request()
+		if err == nil && strings.HasPrefix(q.Resource, options.Under) && p.Eval(r).Effect == policy.Silent {
+			return []*policy.Query{q}
+		}
+	}
+	return nil
+}
+
+// withEffect returns the positions of the Allow or the Deny statements.
+func (f *Policy) withEffect(effect policy.Effect) (positions []int) {
+	for i := range f.doc.Statements() {
+		if f.doc.View(i).Effect == effect {
+			positions = append(positions, i)
+		}
+	}
+	return positions
+}
+
+// deniedBy returns the Deny statement that applies to a request, which may be nil.
+func deniedBy(p *policy.Program, q *policy.Query) (statement int, denied bool) {
+	if q == nil {
+		return 0, false
+	}
+	r, err := q.Request()
+	if err != nil {
+		return 0, false
+	}
+	decision := p.Eval(r)
+	return decision.Statement, decision.Effect == policy.ExplicitDeny
 }
 
 // addGiven sets the condition keys of given in a generated request, which may lack the keys that its statement ignores.
@@ -115,7 +150,7 @@ func addGiven(q, given *policy.Query) {
 func (c *Config) generateRequests() (all []*policy.Query, err error) {
 	options := c.Binding.searchOptions()
 	for _, f := range c.Policies {
-		queries, missed, err := reach(f.doc, options)
+		queries, missed, err := reach(f, options)
 		switch {
 		case err != nil:
 			return nil, fmt.Errorf("%s: make requests: %w", f.name, err)
@@ -127,6 +162,13 @@ func (c *Config) generateRequests() (all []*policy.Query, err error) {
 			c.Logf("%s: no request was found that reaches %s", f.name, wording.Counted(missed, "statement"))
 		}
 		all = append(all, queries...)
+	}
+	realism, err := c.newRealism()
+	if err != nil {
+		return nil, err
+	}
+	for _, q := range all {
+		realism.apply(q)
 	}
 	return all, nil
 }

@@ -10,14 +10,15 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/internal/cputime"
 )
 
-// runner measures how fast compiled policies (programs) decide a set of requests (queries).
+// runner measures how fast compiled policies (programs) decide a set of requests (sources).
 type runner struct {
-	programs *programs
-	queries  []*policy.Query
+	programs []programs
+	sources  []source
+	// members contains the positions of the sources to decide.
+	members []int
 	// clock is the cost of reading the clock twice.
 	clock time.Duration
 }
@@ -52,8 +53,12 @@ type Run struct {
 func cpuOf(r Run) float64       { return r.CPU }
 func elsewhereOf(r Run) float64 { return r.Elsewhere }
 
-// series contains the runs of one subject with one number of CPU cores.
+// series contains the runs for some of a subject's requests, with one number of CPU cores.
 type series struct {
+	// members contains the positions of the requests.
+	members []int
+	// asWritten is true if the policies are neither normalized nor specialized as at an edge (see mixedMethod).
+	asWritten  bool
 	processors int
 	runs       []Run
 	latencies  histogram
@@ -89,17 +94,23 @@ type worker struct {
 	decisions int
 }
 
-// prepare builds the worker's own requests.
-func (w *worker) prepare(queries []*policy.Query, seed uint64) (err error) {
-	if w.schedule, err = newSchedule(queries, seed); err != nil {
-		return err
-	}
+// prepare chooses the worker's own order of requests.
+func (w *worker) prepare(sources []source, members []int, seed uint64) {
+	w.schedule = newSchedule(sources, members, seed)
 	w.fastest = slices.Repeat([]time.Duration{math.MaxInt64}, len(w.schedule))
 	// Let the reused buffers grow before allocations are counted.
 	for at := range w.schedule {
 		w.hot.fill(&w.schedule[at])
 	}
-	return nil
+}
+
+// cpu returns the mean time of a decision in the fastest timing of each batch.
+func (w *worker) cpu() float64 {
+	var sum time.Duration
+	for _, took := range w.fastest {
+		sum += took
+	}
+	return float64(sum) / float64(len(w.schedule)*batchSize)
 }
 
 // run measures with a number of processors. Each has its own goroutine and
@@ -111,20 +122,15 @@ func (b *runner) run(
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(processors))
 	workers := make([]worker, processors)
 	// Preparing takes longer than a short run, so it uses the same cores.
-	errs := make([]error, processors)
 	var preparing sync.WaitGroup
 	for i := range workers {
-		preparing.Go(func() { errs[i] = workers[i].prepare(b.queries, uint64(i)) })
+		preparing.Go(func() { workers[i].prepare(b.sources, b.members, uint64(i)) })
 	}
 	preparing.Wait()
-	if err := cmp.Or(errs...); err != nil {
-		return Run{}, histogram{}, err
-	}
 
 	var stop atomic.Bool
 	var wg sync.WaitGroup
 	var before, after runtime.MemStats
-	runtime.GC()
 	runtime.ReadMemStats(&before)
 	start, used := time.Now(), cputime.Used()
 	for i := range workers {
@@ -143,13 +149,12 @@ func (b *runner) run(
 
 	var all histogram
 	decisions := 0
-	var total, fastest time.Duration
+	var total time.Duration
+	var cpu float64
 	for i := range workers {
 		decisions += workers[i].decisions
 		total += workers[i].total
-		for _, took := range workers[i].fastest {
-			fastest += took
-		}
+		cpu += workers[i].cpu()
 		all.add(&workers[i].latencies)
 	}
 	n := float64(decisions)
@@ -159,7 +164,7 @@ func (b *runner) run(
 		Processors: processors,
 		PerSecond:  1e9 * float64(processors) / ns,
 		NS:         ns,
-		CPU:        float64(fastest) / float64(processors*len(workers[0].schedule)*batchSize),
+		CPU:        cpu / float64(processors),
 		Elsewhere:  lostShare(used, elapsed*time.Duration(processors)),
 		P50:        all.percentile(50), P90: all.percentile(90), P99: all.percentile(99), P999: all.percentile(99.9),
 		Bytes:       perDecision(after.TotalAlloc-before.TotalAlloc, n),

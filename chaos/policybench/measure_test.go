@@ -61,7 +61,8 @@ func TestBenchChart(t *testing.T) {
 			for p := range processors {
 				a.Runs = append(a.Runs, run(p+1, h))
 			}
-			text := drawChart(&a, h)
+			a.Classes = []ClassSummary{{Class: Allowed, Runs: a.Runs}, {Class: Denied, Runs: a.Runs}}
+			text := drawChart(&a, []*histogram{h, h})
 			if strings.Contains(text, "NaN") || strings.Contains(text, "Inf") {
 				t.Errorf("%s, %d processors: a figure is no number", name, processors)
 			}

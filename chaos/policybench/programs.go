@@ -13,6 +13,11 @@ type programs struct {
 	identities []*policy.Program
 }
 
+// bind specializes the main policy and the endpoint policy. Like an edge, it never specializes a caller's policies.
+func (p *programs) bind(known *policy.Known) programs {
+	return programs{main: p.main.Bind(known), endpoint: p.endpoint.Bind(known), identities: p.identities}
+}
+
 // call is a request that is ready to be decided.
 type call struct {
 	request *policy.Request

@@ -21,32 +21,38 @@ const (
 // source is a request from which the benchmark fills its reused memory.
 type source struct {
 	call
+	// variant is the position of the programs that decide the request.
+	variant int
 	// texts lists the strings that the request points to.
 	texts []string
 }
 
-// newSchedule returns batches that contain every query at least once, in random order. It repeats a short list in
-// different orders, so that the result does not depend on how often a file repeats its lines.
-func newSchedule(queries []*policy.Query, seed uint64) ([][batchSize]*source, error) {
-	random := rand.New(rand.NewPCG(seed, 1))
-	// Create the sources in the order of their first use, so that the first round reads memory sequentially.
-	sources := make([]source, len(queries))
-	for i, at := range random.Perm(len(queries)) {
-		c, err := newCall(queries[at])
+// newSources builds the subject's requests.
+func (s *subject) newSources() ([]source, error) {
+	sources := make([]source, len(s.queries))
+	for i, q := range s.queries {
+		c, err := newCall(q)
 		if err != nil {
 			return nil, err
 		}
-		sources[i] = source{call: c, texts: []string{c.request.Action}}
-		for _, values := range queries[at].Context {
+		sources[i] = source{call: c, variant: s.variantOf[i], texts: []string{c.request.Action}}
+		for _, values := range q.Context {
 			sources[i].texts = append(sources[i].texts, values...)
 		}
 		if p := c.request.Principal; p != nil {
 			sources[i].texts = append(sources[i].texts, p.ARN, p.RoleARN)
 		}
 	}
-	order := make([]*source, len(sources))
-	for i := range sources {
-		order[i] = &sources[i]
+	return sources, nil
+}
+
+// newSchedule returns batches that contain the source at each position of members at least once, in random order. It
+// repeats a short list in different orders, so that the result does not depend on how often a file repeats its lines.
+func newSchedule(sources []source, members []int, seed uint64) [][batchSize]*source {
+	random := rand.New(rand.NewPCG(seed, 1))
+	order := make([]*source, len(members))
+	for i, at := range random.Perm(len(members)) {
+		order[i] = &sources[members[at]]
 	}
 	schedule := make([][batchSize]*source, (max(len(order), leastSchedule)+batchSize-1)/batchSize)
 	for i := range len(schedule) * batchSize {
@@ -55,13 +61,14 @@ func newSchedule(queries []*policy.Query, seed uint64) ([][batchSize]*source, er
 		}
 		schedule[i/batchSize][i%batchSize] = order[i%len(order)]
 	}
-	return schedule, nil
+	return schedule
 }
 
 // hotBatch is the reused memory in which requests are decided.
 type hotBatch struct {
 	requests    [batchSize]policy.Request
 	sameAccount [batchSize]bool
+	variants    [batchSize]int
 	// sum receives the bytes that fill reads, so that the compiler keeps those reads.
 	sum byte
 }
@@ -74,6 +81,7 @@ func (h *hotBatch) fill(batch *[batchSize]*source) {
 		*r = *s.request
 		r.Resource = resource
 		h.sameAccount[i] = s.sameAccount
+		h.variants[i] = s.variant
 		for _, text := range s.texts {
 			for at := len(text) - 1; at > -cacheLine && text != ""; at -= cacheLine {
 				h.sum += text[max(at, 0)]
@@ -83,15 +91,21 @@ func (h *hotBatch) fill(batch *[batchSize]*source) {
 }
 
 // decide decides each request once.
-func (h *hotBatch) decide(p *programs) {
-	if alone := p.alone(); alone != nil {
+func (h *hotBatch) decide(p []programs) {
+	if alone := p[0].alone(); alone != nil && len(p) == 1 {
 		for i := range h.requests {
 			alone.Eval(&h.requests[i])
 		}
 		return
 	}
+	if p[0].alone() != nil {
+		for i := range h.requests {
+			p[h.variants[i]].main.Eval(&h.requests[i])
+		}
+		return
+	}
 	for i := range h.requests {
 		var c policy.Combination
-		p.combine(call{request: &h.requests[i], sameAccount: h.sameAccount[i]}, &c)
+		p[h.variants[i]].combine(call{request: &h.requests[i], sameAccount: h.sameAccount[i]}, &c)
 	}
 }

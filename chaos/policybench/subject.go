@@ -3,6 +3,7 @@ package policybench
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/posternhq/postern/dataplane/policy"
@@ -23,6 +24,15 @@ type subject struct {
 	known   *policy.Known
 	queries []*policy.Query
 
+	// variantOf and decided contain the variant and the decision of each request.
+	variantOf []int
+	decided   []Class
+	variants  []variant
+	// tooManyVariants is true if some requests are decided by a more general variant than at an edge.
+	tooManyVariants bool
+	// unscreened counts the statements that the search for costly statements had no time for.
+	unscreened int
+
 	// facts is the part of the result that does not depend on the runs.
 	facts Summary
 	// clock is the cost of reading the clock twice.
@@ -34,10 +44,12 @@ type subject struct {
 
 // Policy is a valid policy.
 type Policy struct {
-	name     string
-	text     []byte
-	doc      *policy.Document
-	identity bool
+	name string
+	text []byte
+	doc  *policy.Document
+	kind policy.Kind
+	// hasShortForm is true for a resource policy with a resource such as execute-api:/*.
+	hasShortForm bool
 }
 
 // NewPolicy prepares a valid document for measuring. The name identifies the policy in messages.
@@ -46,11 +58,13 @@ func NewPolicy(name string, doc *policy.Document, kind policy.Kind) (*Policy, er
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	return &Policy{name: name, text: text, doc: doc, identity: kind == policy.IdentityPolicy}, nil
+	f := &Policy{name: name, text: text, doc: doc, kind: kind}
+	f.hasShortForm = f.changesWhenStored()
+	return f, nil
 }
 
 // IsIdentity reports whether the policy is attached to users and roles.
-func (f *Policy) IsIdentity() bool { return f.identity }
+func (f *Policy) IsIdentity() bool { return f.kind == policy.IdentityPolicy }
 
 // RequestError reports a request that cannot be built.
 type RequestError struct {
@@ -104,66 +118,76 @@ func (f *Policy) compile() (*policy.Program, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", f.name, err)
 	}
-	if f.identity {
+	if f.IsIdentity() {
 		return policy.CompileIdentity(doc)
 	}
 	return policy.Compile(doc)
 }
 
-// compile parses and compiles all policies of the subject. Unless known is nil, it specializes the main
-// policy and the endpoint policy for those values. Like an edge, it never specializes a caller's policies.
-func (s *subject) compile(known *policy.Known) (p *programs, err error) {
-	p = &programs{}
-	if p.main, err = s.main.compile(); err != nil {
-		return nil, err
+// policies returns all policies of the subject.
+func (s *subject) policies() []*Policy {
+	return slices.DeleteFunc(append([]*Policy{s.main, s.endpoint}, s.identities...), func(f *Policy) bool { return f == nil })
+}
+
+// compile parses and compiles a form of the main policy and the subject's other policies, and applies --bind.
+func (s *subject) compile(main *Policy) (p programs, err error) {
+	if p.main, err = main.compile(); err != nil {
+		return p, err
 	}
 	if p.endpoint, err = s.endpoint.compile(); err != nil {
-		return nil, err
+		return p, err
 	}
 	for _, f := range s.identities {
 		program, err := f.compile()
 		if err != nil {
-			return nil, err
+			return p, err
 		}
 		p.identities = append(p.identities, program)
 	}
-	if known != nil {
-		p.main = p.main.Bind(known)
-		p.endpoint = p.endpoint.Bind(known)
+	if s.known != nil {
+		p = p.bind(s.known)
 	}
 	return p, nil
 }
 
-// timeCompile compiles the subject repeatedly for about the given time, and records the median duration.
-// It returns the programs that it compiled last.
-func (s *subject) timeCompile(total time.Duration) (p *programs, err error) {
+// timeCompile compiles the subject for one API repeatedly for about the given time, and records the median duration.
+// It returns the programs of each variant.
+func (s *subject) timeCompile(total time.Duration) ([]programs, error) {
+	main := s.main
+	if len(s.variants) > 1 {
+		main = main.storedBy(s.variants[1].stored)
+	}
+	var last programs
+	var err error
 	var times []float64
-	for began := time.Now(); p == nil || time.Since(began) < total; {
+	for began := time.Now(); len(times) == 0 || time.Since(began) < total; {
 		start := time.Now()
-		if p, err = s.compile(s.known); err != nil {
+		if last, err = s.compile(main); err != nil {
 			return nil, err
 		}
 		times = append(times, float64(time.Since(start)))
 	}
 	s.compileNS = append(s.compileNS, median(times))
-	return p, nil
+	if len(s.variants) == 1 {
+		return []programs{last}, nil
+	}
+	return s.compileVariants()
 }
 
 // examine decides each request once, and fills in s.facts. It returns an error if the measurement would be
 // misleading: if a request contradicts --bind, or if no request reaches one of the policies. requests is the
 // name of the file with the requests.
 func (s *subject) examine(requests string) error {
-	bound, err := s.compile(s.known)
+	bound, err := s.compile(s.main)
 	if err != nil {
 		return err
 	}
 	a := &s.facts
-	for _, f := range append([]*Policy{s.main, s.endpoint}, s.identities...) {
-		if f != nil {
-			a.Statements += f.doc.Statements()
-			a.Size += f.doc.Size()
-		}
+	for _, f := range s.policies() {
+		a.Statements += f.doc.Statements()
+		a.Size += f.doc.Size()
 	}
+	s.variants = []variant{{}}
 	a.Requests = len(s.queries)
 	a.Bound = s.known != nil
 	a.Decisions = map[string]int{}
@@ -181,6 +205,8 @@ func (s *subject) examine(requests string) error {
 		var c policy.Combination
 		effect := bound.decide(r, &c)
 		a.Decisions[jsonlines.Word(effect)]++
+		s.decided = append(s.decided, classOf(effect))
+		s.variantOf = append(s.variantOf, s.variantFor(q, r.request))
 		if c.Endpoint.Attached {
 			reached.Endpoint++
 		}

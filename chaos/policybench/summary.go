@@ -26,12 +26,25 @@ type Summary struct {
 	// Constant is true if the values given with --bind determine the decision, whatever the request.
 	Constant bool    `json:"constant"`
 	ClockNS  float64 `json:"clock_ns"`
-	// Runs has one element for each number of CPU cores.
+	// Runs describes all requests together. It has one element for each number of CPU cores.
 	Runs []Run `json:"runs"`
 	// Method names the way in which the times were measured.
 	Method string `json:"method"`
+	// Classes describes the allowed and the denied requests apart. It omits a class without requests.
+	Classes []ClassSummary `json:"classes"`
+	// Specialized counts the anonymous requests, for which the policies are specialized as at an edge.
+	Specialized int `json:"specialized,omitempty"`
+	// Costs lists the costliest statements for each class, if Config.Costs is set.
+	Costs []Cost `json:"costs,omitempty"`
 	// Evidence is the result of the whole command. It is nil if a last line with comparisons contains the result.
 	Evidence *evidence.Result `json:"evidence,omitempty"`
+}
+
+// ClassSummary is the result for one class of requests.
+type ClassSummary struct {
+	Class    Class `json:"class"`
+	Requests int   `json:"requests"`
+	Runs     []Run `json:"runs"`
 }
 
 // label names the policy or the workload. It is empty for a single policy.
@@ -57,12 +70,31 @@ func (s *subject) summary() *Summary {
 	a := s.facts
 	a.Method = currentMethod
 	a.ClockNS = float64(s.clock.Nanoseconds())
-	for _, series := range s.series {
-		run := series.summary()
-		run.Compile = median(s.compileNS)
-		a.Runs = append(a.Runs, run)
+	a.Runs = s.summarize("")
+	for _, class := range s.classes() {
+		a.Classes = append(a.Classes, ClassSummary{Class: class, Requests: len(s.members(class)), Runs: s.summarize(class)})
 	}
 	return &a
+}
+
+// summarize returns the result of a class for each number of CPU cores.
+func (s *subject) summarize(class Class) (runs []Run) {
+	for _, processors := range s.processors() {
+		run := s.seriesOf(class, processors).summary()
+		run.Compile = median(s.compileNS)
+		runs = append(runs, run)
+	}
+	return runs
+}
+
+// CPUOf returns the formatted CPU time of a class in the run at a position, or "-" if the class has no requests.
+func (a *Summary) CPUOf(class Class, run int) string {
+	for _, c := range a.Classes {
+		if c.Class == class {
+			return FormatNumber(c.Runs[run].CPU)
+		}
+	}
+	return "-"
 }
 
 // summary combines the runs into one. Percentiles cover the batches of all runs. The CPU time is that of the

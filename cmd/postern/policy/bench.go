@@ -29,8 +29,9 @@ type benchCmd struct {
 	Processors     []int          `aliases:"cores" help:"Numbers of CPU cores to measure with, such as 1,2,4. The default is every number from 1 to all cores for one policy or workload, and 1 when the command compares, saves or checks a limit. Also spelled --cores." placeholder:"N"`
 	Save           string         `once:"" help:"Write all runs to this file in Go's benchmark format, for --baseline and for benchstat; - is standard output." placeholder:"FILE"`
 	Baseline       string         `once:"" help:"Compare with the runs that --save wrote to this file." placeholder:"FILE"`
-	MaxSlowdown    *cli.Percent   `help:"Exit with 1 if a decision takes on average this many percent more CPU time than with the old policy or in the baseline." placeholder:"PERCENT"`
-	MaxTime        *time.Duration `tiny:"" help:"Exit with 1 if a decision takes on average more CPU time than this, such as 500ns." placeholder:"DURATION"`
+	MaxSlowdown    *cli.Percent   `help:"Exit with 1 if allowed or denied requests take on average this many percent more CPU time than with the old policy or in the baseline." placeholder:"PERCENT"`
+	MaxTime        *time.Duration `tiny:"" help:"Exit with 1 if allowed or denied requests take on average more CPU time than this, such as 500ns." placeholder:"DURATION"`
+	Statements     bool           `help:"Also list the statements that take the most time, by Sid and line."`
 	SVG            string         `once:"" name:"svg" help:"Also write a chart to this file." placeholder:"FILE"`
 	kindFlag
 	cli.Doubts
@@ -46,6 +47,7 @@ Examples:
   postern policy bench W2 --svg scaling.svg
   postern policy bench --processors 1,2 --svg workloads.svg
   postern policy bench policy.json
+  postern policy bench policy.json --statements
   postern policy bench old.json new.json --svg both.svg
   postern policy bench policy.json --endpoint-policy endpoint.json --identity-policy role.json --requests requests.jsonl
   postern policy bench old.json new.json --max-slowdown 20
@@ -54,8 +56,8 @@ Examples:
   postern policy bench policy.json --requests requests.jsonl --bind resource=arn:aws:execute-api:us-west-2:123456789012:abcde12345/prod/ --bind anonymous --svg bench.svg
 
 Exit codes with --max-slowdown or --max-time:
-  0  The mean time is within the limit.
-  1  The mean time is above the limit.
+  0  The mean times of allowed and of denied requests are within the limit.
+  1  A mean time is above the limit.
   2  The runs are inconclusive, --accept does not name a doubt, or an error occurred.
 
 Without --requests, the command generates requests that reach each statement.

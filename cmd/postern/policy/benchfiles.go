@@ -16,6 +16,7 @@ func (c *benchCmd) loadConfig(g *cli.Globals) (config policybench.Config, err er
 		Processors:   c.Processors,
 		Duration:     c.Duration,
 		Runs:         *c.Count,
+		Costs:        c.Statements,
 		MaxSlowdown:  (*float64)(c.MaxSlowdown),
 		MaxTime:      c.MaxTime,
 		Accept:       c.Accept,

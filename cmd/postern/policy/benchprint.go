@@ -11,6 +11,7 @@ import (
 	"github.com/posternhq/postern/chaos/estimate"
 	"github.com/posternhq/postern/chaos/policybench"
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/evidence"
 )
 
@@ -39,23 +40,50 @@ func printSummaries(g *cli.Globals, summaries []*policybench.Summary, all policy
 			printSummary(g, a)
 		}
 	}
+	for _, a := range summaries {
+		printCosts(g, a.Costs)
+	}
 	warnBusy(g, runs)
+}
+
+// printCosts prints the costliest statements, if they were measured.
+func printCosts(g *cli.Globals, costs []policybench.Cost) {
+	if len(costs) == 0 {
+		return
+	}
+	rows := [][]string{{"requests", "costliest statements", "line", "CPU ns alone", "saved without it"}}
+	for _, c := range costs {
+		saved := "-"
+		if c.Noise {
+			saved = "(noise)"
+		} else if c.Saved != nil {
+			saved = fmt.Sprintf("%s ±%.0f%%", policybench.FormatNumber(c.Saved.Center), c.Saved.Spread())
+		}
+		line := fmt.Sprintf("%s:%d", c.Policy, c.Line)
+		rows = append(rows, []string{string(c.Class), wording.Statement(c.Statement, c.Sid), line, policybench.FormatNumber(c.Alone), saved})
+	}
+	cli.Fprintln(g.Stdout)
+	cli.Table(g.Stdout, withoutEmptyColumns(rows))
+	if !slices.ContainsFunc(costs, func(c policybench.Cost) bool { return !c.Noise }) {
+		cli.Fprintln(g.Stdout, "No statement stands out: removing any one of these saves no measurable time.")
+	}
 }
 
 func printWorkloads(g *cli.Globals, summaries []*policybench.Summary) {
 	rows := [][]string{{
 		"workload", "statements", "characters", "requests", "processors", "decisions/s", "speedup",
-		"ns", "CPU ns", "p50", "p99", "allocations", "compile", "spread", "policy",
+		"ns", "CPU ns", "allowed", "denied", "p50", "p99", "allocations", "compile", "spread", "policy",
 	}}
 	for _, a := range summaries {
-		for _, r := range a.Runs {
-			rows = append(rows, workloadRow(a, r))
+		for i := range a.Runs {
+			rows = append(rows, workloadRow(a, i))
 		}
 	}
 	cli.Table(g.Stdout, withoutEmptyColumns(rows))
 }
 
-func workloadRow(a *policybench.Summary, r policybench.Run) []string {
+func workloadRow(a *policybench.Summary, run int) []string {
+	r := a.Runs[run]
 	processors := ""
 	if len(a.Runs) > 1 || r.Processors > 1 {
 		processors = strconv.Itoa(r.Processors)
@@ -74,6 +102,8 @@ func workloadRow(a *policybench.Summary, r policybench.Run) []string {
 		speedup,
 		policybench.FormatNumber(r.NS),
 		policybench.FormatNumber(r.CPU),
+		a.CPUOf(policybench.Allowed, run),
+		a.CPUOf(policybench.Denied, run),
 		policybench.FormatNumber(r.P50),
 		policybench.FormatNumber(r.P99),
 		policybench.FormatNumber(r.Allocations),
@@ -113,22 +143,33 @@ func printSummary(g *cli.Globals, a *policybench.Summary) {
 		cli.Fprintln(g.Stdout, "bound: the decision is the same for all requests")
 	case a.Bound:
 		cli.Fprintln(g.Stdout, "bound")
+	case a.Specialized > 0:
+		cli.Fprintf(g.Stdout, "specialized for the stage and the endpoint, as at an edge: %s\n", cli.Counted(a.Specialized, "anonymous request"))
 	}
-	rows := [][]string{{"processors", "decisions/s", "ns", "CPU ns", "p50", "p90", "p99", "p99.9", "bytes", "allocations", "spread"}}
-	for _, r := range a.Runs {
-		rows = append(rows, []string{
-			strconv.Itoa(r.Processors),
-			cli.Thousands(r.PerSecond),
-			policybench.FormatNumber(r.NS),
-			policybench.FormatNumber(r.CPU),
-			policybench.FormatNumber(r.P50),
-			policybench.FormatNumber(r.P90),
-			policybench.FormatNumber(r.P99),
-			policybench.FormatNumber(r.P999),
-			policybench.FormatNumber(r.Bytes),
-			policybench.FormatNumber(r.Allocations),
-			formatSpread(r),
-		})
+	rows := [][]string{{
+		"processors", "decisions/s", "ns", "CPU ns", "p50", "p90", "p99", "p99.9", "bytes", "allocations", "spread", "requests",
+	}}
+	classes := a.Classes
+	if len(classes) > 1 {
+		classes = append([]policybench.ClassSummary{{Class: "all", Runs: a.Runs}}, classes...)
+	}
+	for _, class := range classes {
+		for _, r := range class.Runs {
+			rows = append(rows, []string{
+				strconv.Itoa(r.Processors),
+				cli.Thousands(r.PerSecond),
+				policybench.FormatNumber(r.NS),
+				policybench.FormatNumber(r.CPU),
+				policybench.FormatNumber(r.P50),
+				policybench.FormatNumber(r.P90),
+				policybench.FormatNumber(r.P99),
+				policybench.FormatNumber(r.P999),
+				policybench.FormatNumber(r.Bytes),
+				policybench.FormatNumber(r.Allocations),
+				formatSpread(r),
+				string(class.Class),
+			})
+		}
 	}
 	cli.Table(g.Stdout, withoutEmptyColumns(rows))
 	cli.Fprintf(g.Stdout, "parsing and compiling takes %s\n", shortTime(a.Runs[0].Compile))
