@@ -186,6 +186,9 @@ func (b *Benchmark) runOnce(ctx context.Context, s *subject, progress *Progress)
 	return nil
 }
 
+// Requests returns the given or generated requests of the first policy, which all compared policies share.
+func (b *Benchmark) Requests() []*policy.Query { return b.subjects[0].queries }
+
 // Summaries returns the result of each policy or built-in workload.
 func (b *Benchmark) Summaries() (summaries []*Summary) {
 	for _, s := range b.subjects {

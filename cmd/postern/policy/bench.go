@@ -33,6 +33,7 @@ type benchCmd struct {
 	MaxTime        *time.Duration `tiny:"" help:"Exit with 1 if allowed or denied requests take on average more CPU time than this, such as 500ns." placeholder:"DURATION"`
 	Statements     bool           `help:"Also list the statements that take the most time, by Sid and line."`
 	SVG            string         `once:"" name:"svg" help:"Also write a chart to this file." placeholder:"FILE"`
+	Edge           bool           `help:"Measure through the edge of a temporary cluster: requests per second, latency and the policy's share of a request, compared with a policy that allows or denies everything."`
 	kindFlag
 	cli.Doubts
 }
@@ -50,6 +51,7 @@ Examples:
   postern policy bench policy.json --statements
   postern policy bench old.json new.json --svg both.svg
   postern policy bench policy.json --endpoint-policy endpoint.json --identity-policy role.json --requests requests.jsonl
+  postern policy bench old.json new.json --edge
   postern policy bench old.json new.json --max-slowdown 20
   postern policy bench policy.json --requests requests.jsonl --save old.txt
   postern policy bench policy.json --requests requests.jsonl --baseline old.txt --max-slowdown 20
@@ -88,6 +90,9 @@ func (c *benchCmd) Run(ctx context.Context, g *cli.Globals) error {
 		}
 		mistakes.require(&found)
 	}
+	if c.Edge {
+		return c.runEdge(ctx, g, benchmark.Documents(), config.Requests)
+	}
 	// Check the baseline before measuring, so that a wrong file is reported at once.
 	if err := c.loadBaseline(g, benchmark); err != nil {
 		return err
@@ -111,6 +116,9 @@ func (c *benchCmd) Run(ctx context.Context, g *cli.Globals) error {
 // check rejects flags that contradict each other, and fills in the defaults that depend on other flags.
 func (c *benchCmd) check() error {
 	if err := c.resolveArguments(); err != nil {
+		return err
+	}
+	if err := c.checkEdge(); err != nil {
 		return err
 	}
 	several := len(c.Policy) > 1
