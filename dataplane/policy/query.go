@@ -198,6 +198,8 @@ func (v Values) MarshalJSON() ([]byte, error) {
 func (v *Values) UnmarshalJSON(b []byte) error {
 	items := []json.RawMessage{b}
 	if b = bytes.TrimSpace(b); len(b) > 0 && b[0] == '[' {
+		// Unmarshal would otherwise reuse the first item, and overwrite the caller's bytes.
+		items = nil
 		if err := json.Unmarshal(b, &items); err != nil {
 			return err
 		}

@@ -117,3 +117,12 @@ func TestQueryNamesWhatItCannotRead(t *testing.T) {
 		}
 	}
 }
+
+func TestValuesLeaveTheirInputUnchanged(t *testing.T) {
+	const text = `["orders", "billing"]`
+	input := []byte(text)
+	var values policy.Values
+	if err := values.UnmarshalJSON(input); err != nil || len(values) != 2 || string(input) != text {
+		t.Errorf("got the values %q and the error %v, and the input is now %s", values, err, input)
+	}
+}

@@ -69,10 +69,10 @@ func managedRows(path string) ([]row, error) {
 func ownQueries(random *rand.Rand, document []byte) (queries []*policy.Query) {
 	type elements struct{ Action, Resource policy.Values }
 	var list struct{ Statement []elements }
-	if json.Unmarshal(bytes.Clone(document), &list) != nil || len(list.Statement) == 0 {
+	if json.Unmarshal(document, &list) != nil || len(list.Statement) == 0 {
 		// Statement may be a single object. Compiling the document reports any other error.
 		var one struct{ Statement elements }
-		_ = json.Unmarshal(bytes.Clone(document), &one)
+		_ = json.Unmarshal(document, &one)
 		list.Statement = []elements{one.Statement}
 	}
 	fill := strings.NewReplacer("*", "example", "?", "x")
