@@ -97,15 +97,9 @@ func (c *condition) comparesOnlyStrings() bool {
 	return false
 }
 
-// needsMemo reports whether evaluating the condition requires a memo.
+// needsMemo reports whether evaluating the condition requires a memo. The current time usually needs no conversion.
 func (c *condition) needsMemo() bool {
-	switch c.op.family {
-	case familyNumeric, familyDate:
-		return true
-	case familyStringFold, familyBool:
-		return len(c.patterns) > 0
-	}
-	return c.hasVariables
+	return c.hasVariables || c.op.family == familyNumeric || c.op.family == familyDate && c.key.key != KeyCurrentTime
 }
 
 // isCheap reports whether the condition should be tested before the resource.

@@ -102,8 +102,15 @@ func cutPrefixFold(s, prefix string) (string, bool) {
 
 // matchFold is match for patterns that ignore case.
 func (t *patternTable) matchFold(s string, m *memo, wanted uint64) (hits uint64) {
-	if t.usesIndex && len(s) <= maxFolded && utf8.ValidString(s) {
-		return t.match(m.fold(s), m, wanted)
+	switch {
+	case !t.usesIndex:
+	case len(s) <= wordSize && lastWord(s)&highBits == 0:
+		var buffer [wordSize]byte
+		binary.LittleEndian.PutUint64(buffer[:], foldASCII(lastWord(s)))
+		return t.match(unsafeString(buffer[wordSize-len(s):]), m, wanted)
+	case len(s) <= maxFolded && utf8.ValidString(s):
+		var buffer [maxFolded]byte
+		return t.match(unsafeString(appendFolded(buffer[:0], s)), m, wanted)
 	}
 	for _, list := range t.lists {
 		if list.rules&wanted != 0 && list.set.matchEach(s, m) {

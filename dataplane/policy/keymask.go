@@ -143,7 +143,7 @@ func (k *keyMask) buildTables(conditions []conditionMask) {
 func (k *keyMask) satisfiedRules(r *Request, m *memo, wanted uint64) uint64 {
 	if k.family == familyDate {
 		if t, ok := r.lookupTime(k.key); ok {
-			return k.instants.rulesMatching(t) ^ k.flip
+			return k.instants.rules[k.instants.rangeOf(t, t.truncated())] ^ k.flip
 		}
 	}
 	if r.present&k.key.presentBit() != 0 && k.setOperators == 0 {
@@ -152,6 +152,9 @@ func (k *keyMask) satisfiedRules(r *Request, m *memo, wanted uint64) uint64 {
 	values := r.lookup(k.key)
 	if values.n == 0 {
 		return k.absent
+	}
+	if values.n == 1 && k.setOperators == 0 {
+		return k.rulesMatching(values.at(0), m, wanted&k.tested) ^ k.flip
 	}
 	byAny, byAll := uint64(0), allRules
 	wanted &= k.tested
@@ -174,11 +177,11 @@ func (k *keyMask) rulesMatching(v string, m *memo, wanted uint64) (hits uint64) 
 	switch k.family {
 	case familyNumeric:
 		if d, ok := m.parseDecimal(v); ok {
-			hits = k.decimals.rulesMatching(d)
+			hits = k.decimals.rules[k.decimals.rangeOf(d, d.truncated())]
 		}
 	case familyDate:
 		if t, ok := m.parseInstant(v); ok {
-			hits = k.instants.rulesMatching(t)
+			hits = k.instants.rules[k.instants.rangeOf(t, t.truncated())]
 		}
 	case familyIP:
 		if a, ok := parseAddr(v); ok {

@@ -15,10 +15,6 @@ type memo struct {
 	absentNames [nameHashes / 64]uint64
 	instant     parsed[instant]
 	decimal     parsed[decimal]
-	// folded[:foldedLength] is the folded form of unfolded.
-	unfolded     string
-	foldedLength int
-	folded       [maxFolded]byte
 }
 
 // parsed is the result of converting text. The zero value is correct, because an empty string is no number or date.
@@ -88,7 +84,11 @@ func (m *memo) textOf(t *token) (string, bool) {
 	return t.text, t.hasDefault
 }
 
+// parseInstant also works if m is nil.
 func (m *memo) parseInstant(text string) (instant, bool) {
+	if m == nil {
+		return parseInstant(text)
+	}
 	if m.instant.text != text {
 		m.instant.text = text
 		m.instant.value, m.instant.ok = parseInstant(text)
@@ -102,13 +102,4 @@ func (m *memo) parseDecimal(text string) (decimal, bool) {
 		m.decimal.value, m.decimal.ok = parseDecimal(text)
 	}
 	return m.decimal.value, m.decimal.ok
-}
-
-// fold returns the folded form of valid UTF-8 of at most maxFolded bytes. The result is valid until the next call.
-func (m *memo) fold(text string) string {
-	if m.unfolded != text {
-		m.unfolded = text
-		m.foldedLength = len(appendFolded(m.folded[:0], text))
-	}
-	return unsafeString(m.folded[:m.foldedLength])
 }

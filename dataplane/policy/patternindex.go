@@ -1,7 +1,5 @@
 package policy
 
-import "math/bits"
-
 // patternIndex is a tree that selects the few patterns that a string can match. Each inner node reads a window of a few
 // bytes from the string, and follows the branch of the patterns whose literal text requires these bytes. The index only
 // excludes patterns: pattern.match decides at the leaves. Each pattern is in one leaf, and no node is visited twice.
@@ -44,14 +42,14 @@ func (w window) multiplier() uint64 { return goldenRatio << (uint(64-8*w.width) 
 
 // hash returns the hash of an anchored window of s, and false if s is too short.
 func (w window) hash(s string) (uint64, bool) {
-	end := w.offset + w.width
-	if len(s) < end {
+	at := len(s) - w.offset - w.width
+	if at < 0 {
 		return 0, false
 	}
-	if w.anchor == fromEnd {
-		end = len(s) - w.offset
+	if w.anchor == fromStart {
+		at = w.offset
 	}
-	return bits.ReverseBytes64(lastWord(s[:end])) * w.multiplier(), true
+	return wordAt(s, at) * w.multiplier(), true
 }
 
 type indexSplit struct {
@@ -61,9 +59,9 @@ type indexSplit struct {
 	branches []indexBranch
 	// rest holds the patterns that require nothing of the window.
 	rest patternIndex
-	// filter has one bit set for each branch of a window that can be anywhere. It is so sparse that a scan seldom
-	// consults slots in vain.
-	filter []uint64
+	// filter contains a 1 for each branch of a window that can be anywhere. It is so sparse that a scan seldom
+	// consults slots in vain. Its length is a power of two.
+	filter []uint8
 }
 
 type indexBranch struct {
@@ -71,8 +69,12 @@ type indexBranch struct {
 	patternIndex
 }
 
-// maxScanBranches limits the branches of a window that can be anywhere, because a scan must remember which it has visited.
-const maxScanBranches = 1024
+const (
+	// maxScanBranches limits the branches of a window that can be anywhere, because a scan remembers which it has visited.
+	maxScanBranches = 1024
+	// filterShift leaves as many bits of a hash as the largest filter needs.
+	filterShift = 50
+)
 
 // bucketOf maps a hash to a number below n.
 func bucketOf(hash uint64, n int) uint64 { return hash >> 32 * uint64(n) >> 32 }
@@ -122,11 +124,12 @@ func (x *patternIndex) clearMatching(text string, m *memo, wanted uint64) uint64
 // scan is clearMatching for the branches of a window that can be anywhere.
 func (s *indexSplit) scan(text string, m *memo, wanted uint64) uint64 {
 	var visited [maxScanBranches / 64]uint64
-	var word uint64
-	multiplier := s.multiplier()
-	for rest := text[min(s.offset, len(text)):]; rest != "" && wanted != 0; {
-		rest, word = slideToCandidate(rest, word, multiplier, s.filter)
-		if i := s.findBranch(word * multiplier); i >= 0 && visited[i/64]>>(i%64)&1 == 0 {
+	for at := s.offset; wanted != 0; at++ {
+		var hash uint64
+		if at, hash = s.nextCandidate(text, at); at < 0 {
+			break
+		}
+		if i := s.findBranch(hash); i >= 0 && visited[i/64]>>(i%64)&1 == 0 {
 			visited[i/64] |= 1 << (i % 64)
 			wanted = s.branches[i].clearMatching(text, m, wanted)
 		}
@@ -134,17 +137,29 @@ func (s *indexSplit) scan(text string, m *memo, wanted uint64) uint64 {
 	return wanted
 }
 
-// slideToCandidate shifts bytes from s into word until the filter contains the word's hash or s ends. It returns the rest
-// of s and the word. If the loop were inlined, its variables would not stay in registers.
-//
-//go:noinline
-func slideToCandidate(s string, word, multiplier uint64, filter []uint64) (string, uint64) {
-	for i := range len(s) {
-		word = word<<8 | uint64(s[i])
-		bit := bucketOf(word*multiplier, 64*len(filter))
-		if filter[bit/64]&(1<<(bit%64)) != 0 {
-			return s[i+1:], word
+// nextCandidate returns the offset and the hash of the next window that passes the filter, or the offset -1.
+func (s *indexSplit) nextCandidate(text string, at int) (int, uint64) {
+	multiplier := s.multiplier()
+	filter := s.filter
+	mask := uint64(len(filter) - 1)
+	_ = filter[mask] // This removes the bounds checks below.
+	passes := func(word uint64) uint8 { return filter[word*multiplier>>filterShift&mask] }
+	// One word contains five windows of scanWidth.
+	for ; at+wordSize <= len(text); at += 5 {
+		word := loadUint64(text, at)
+		if passes(word)|passes(word>>8)|passes(word>>16)|passes(word>>24)|passes(word>>32) != 0 {
+			break
 		}
 	}
-	return "", word
+	if at >= len(text) {
+		return -1, 0
+	}
+	// This word contains the candidate, or else the rest of the text.
+	for word := wordAt(text, at); at+s.width <= len(text); word >>= 8 {
+		if passes(word) != 0 {
+			return at, word * multiplier
+		}
+		at++
+	}
+	return -1, 0
 }

@@ -13,8 +13,8 @@ const (
 	// scanWidth is the preferred width of a window that can be anywhere. Most literals have four bytes, and four bytes
 	// seldom occur by chance.
 	scanWidth = 4
-	// filterWordsPerBranch lets one window in 256 pass a filter by chance.
-	filterWordsPerBranch = 4
+	// filterBytesPerBranch lets at most one window in 64 pass a filter by chance.
+	filterBytesPerBranch = 64
 )
 
 // newPatternIndex builds an index, which reorders and retains entries.
@@ -137,12 +137,8 @@ func (w window) appendHashes(hashes []uint64, p *pattern) []uint64 {
 	literals[0] = literals[0][w.offset:]
 	multiplier := w.multiplier()
 	for _, literal := range literals {
-		var word uint64
-		for i := range len(literal) {
-			word = word<<8 | uint64(literal[i])
-			if i+1 >= w.width {
-				hashes = append(hashes, word*multiplier)
-			}
+		for at := 0; at+w.width <= len(literal); at++ {
+			hashes = append(hashes, wordAt(literal, at)*multiplier)
 		}
 	}
 	return hashes
@@ -172,7 +168,7 @@ func buildSplit(w window, entries []indexEntry, n, depth int) *indexSplit {
 	s := &indexSplit{window: w}
 	if w.anchor == anywhere {
 		count = min(count, maxScanBranches)
-		s.filter = make([]uint64, filterWordsPerBranch*count)
+		s.filter = make([]uint8, min(filterBytesPerBranch<<bits.Len(uint(count)), 1<<(64-filterShift)))
 	}
 	s.branches = make([]indexBranch, 0, count)
 	s.slots = make([]uint32, 2<<bits.Len(uint(count)))
@@ -197,7 +193,6 @@ func (s *indexSplit) addBranch(hash uint64, x patternIndex) {
 	}
 	s.slots[slot] = uint32(len(s.branches))
 	if s.filter != nil {
-		bit := bucketOf(hash, 64*len(s.filter))
-		s.filter[bit/64] |= 1 << (bit % 64)
+		s.filter[hash>>filterShift%uint64(len(s.filter))] = 1
 	}
 }

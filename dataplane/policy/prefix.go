@@ -30,6 +30,14 @@ func lastWord(s string) (word uint64) {
 	return word
 }
 
+// wordAt returns the eight bytes of s that begin at offset i, padded with zeros. i must be less than len(s).
+func wordAt(s string, i int) uint64 {
+	if missing := i + wordSize - len(s); missing > 0 {
+		return lastWord(s) >> (8 * uint(missing) % 64)
+	}
+	return loadUint64(s, i)
+}
+
 // hasPrefix is strings.HasPrefix for the short strings of a request. It compares two words in each step, and calls no
 // other function, so it needs fewer instructions than the runtime's comparison does below 64 bytes.
 func hasPrefix(s, prefix string) bool {

@@ -134,7 +134,7 @@ func (p *Program) Eval(r *Request) Decision {
 	k := p.singleKey
 	switch {
 	case k != nil && invoke && r.present&k.directBit != 0:
-	case p.needsMemo:
+	case p.needsMemo || r.present&(1<<KeyCurrentTime) != 0:
 		return p.evalWithMemo(r, invoke)
 	case len(p.rules) <= batchSize:
 		return p.root.batches[0].findBestMatch(r, nil, invoke, ruleMatch{rank: noMatchRank}).decision()
@@ -158,7 +158,9 @@ func (p *Program) Eval(r *Request) Decision {
 
 func (p *Program) evalWithMemo(r *Request, invoke bool) Decision {
 	m := memo{request: r}
-	m.findAbsentNames(p.namedLookups)
+	if p.namedLookups > mapIterationCost {
+		m.findAbsentNames(p.namedLookups)
+	}
 	return p.root.findBestMatch(r, &m, invoke, ruleMatch{rank: noMatchRank}).decision()
 }
 

@@ -52,14 +52,15 @@ func newScale[T ordered[T]](conditions []conditionMask, boundsOf func(*condition
 }
 
 func (s *scale[T]) add(c comparison, bounds []T, rules uint64) {
+	rangeOf := func(v T) int { return s.rangeOf(v, v.truncated()) }
 	if c == equal || len(bounds) == 0 {
 		for _, bound := range bounds {
-			s.rules[s.rangeOf(bound)] |= rules
+			s.rules[rangeOf(bound)] |= rules
 		}
 		return
 	}
-	lowest := s.rangeOf(bounds[0])
-	highest := s.rangeOf(bounds[len(bounds)-1])
+	lowest := rangeOf(bounds[0])
+	highest := rangeOf(bounds[len(bounds)-1])
 	for i := range s.rules {
 		if c.holds(i-lowest) || c.holds(i-highest) {
 			s.rules[i] |= rules
@@ -67,11 +68,9 @@ func (s *scale[T]) add(c comparison, bounds []T, rules uint64) {
 	}
 }
 
-func (s *scale[T]) rulesMatching(v T) uint64 { return s.rules[s.rangeOf(v)] }
-
-// rangeOf returns the index in s.rules of the range that contains v.
-func (s *scale[T]) rangeOf(v T) int {
-	whole := v.truncated()
+// rangeOf returns the index in s.rules of the range that contains v. The caller passes v.truncated(), which the compiler
+// could not inline here.
+func (s *scale[T]) rangeOf(v T, whole int64) int {
 	low := countBelow(s.truncated, whole)
 	if low == len(s.truncated) || s.truncated[low] != whole {
 		return 2 * low
