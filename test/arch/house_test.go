@@ -46,8 +46,8 @@ func TestFiles(t *testing.T) {
 					t.Errorf("%s/%s: metric %q does not have the form postern_<package>_<noun>_<unit>", path, name, m[1])
 				}
 			}
-			if strings.Contains(text, "os.Exit(") && !within(path, "cmd") {
-				t.Errorf("%s/%s calls os.Exit, which only packages under cmd may do: return an error instead", path, name)
+			if strings.Contains(text, "os.Exit(") && !within(path, "cmd") && !strings.Contains(text, "\nfunc main() {") {
+				t.Errorf("%s/%s calls os.Exit, which only main and the packages under cmd may do: return an error instead", path, name)
 			}
 		}
 	}
