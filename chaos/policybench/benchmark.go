@@ -8,7 +8,7 @@ package policybench
 
 import (
 	"context"
-	"runtime"
+	"runtime/debug"
 	"slices"
 	"time"
 
@@ -105,6 +105,9 @@ func New(c Config) (*Benchmark, error) {
 		if err := s.examine(c.RequestsFile); err != nil {
 			return nil, err
 		}
+		if s.sources, err = s.newSources(); err != nil {
+			return nil, err
+		}
 		s.clock = clockCost()
 		for _, p := range c.Processors {
 			s.seriesOf("", p)
@@ -117,7 +120,7 @@ func New(c Config) (*Benchmark, error) {
 }
 
 // Measure makes all runs. The subjects take turns, so that a change in the machine's speed affects all of
-// them. Each run compiles the policies and builds the requests again, so that the spread includes the
+// them. Each run compiles the policies again, so that the spread includes the
 // effect of their positions in memory.
 func (b *Benchmark) Measure(ctx context.Context) error {
 	duration := b.config.Duration / time.Duration(b.config.Runs)
@@ -165,13 +168,10 @@ func (b *Benchmark) runOnce(ctx context.Context, s *subject, progress *Progress)
 	if err != nil {
 		return err
 	}
-	sources, err := s.newSources()
-	if err != nil {
-		return err
-	}
-	runtime.GC()
+	// This waits for a running collection, and prevents another one during the runs.
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	for _, series := range s.series {
-		r := runner{programs: programs, sources: sources, members: series.members, clock: s.clock}
+		r := runner{programs: programs, sources: s.sources, members: series.members, clock: s.clock}
 		if series.asWritten {
 			r.programs = slices.Repeat(programs[:1], len(programs))
 		}

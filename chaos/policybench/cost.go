@@ -56,12 +56,8 @@ func (c Cost) rank() float64 {
 
 // measureCosts adds the costliest statements for a class of requests to the subject's facts.
 func (s *subject) measureCosts(ctx context.Context, class Class, screening time.Duration) error {
-	sources, err := s.newSources()
-	if err != nil {
-		return err
-	}
 	var w worker
-	w.prepare(sources, s.members(class), 0)
+	w.prepare(s.sources, s.members(class), 0)
 	w.schedule = w.schedule[:costBatches]
 	w.fastest = w.fastest[:costBatches]
 	costs, err := s.screen(ctx, &w, time.Now().Add(screening))

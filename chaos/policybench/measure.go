@@ -55,7 +55,7 @@ func elsewhereOf(r Run) float64 { return r.Elsewhere }
 
 // series contains the runs for some of a subject's requests, with one number of CPU cores.
 type series struct {
-	// members contains the positions of the requests.
+	// members contains the positions of the requests, ascending.
 	members []int
 	// asWritten is true if the policies are neither normalized nor specialized as at an edge (see mixedMethod).
 	asWritten  bool

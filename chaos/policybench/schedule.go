@@ -2,6 +2,7 @@ package policybench
 
 import (
 	"math/rand/v2"
+	"slices"
 
 	"github.com/posternhq/postern/dataplane/policy"
 )
@@ -27,10 +28,14 @@ type source struct {
 	texts []string
 }
 
-// newSources builds the subject's requests.
+// firstOrder returns the positions of n requests in the random order in which every schedule first uses them.
+func firstOrder(n int) []int { return rand.New(rand.NewPCG(0, 1)).Perm(n) }
+
+// newSources builds the subject's requests in the order of their first use, so that a run reads memory sequentially.
 func (s *subject) newSources() ([]source, error) {
 	sources := make([]source, len(s.queries))
-	for i, q := range s.queries {
+	for _, i := range firstOrder(len(sources)) {
+		q := s.queries[i]
 		c, err := newCall(q)
 		if err != nil {
 			return nil, err
@@ -50,9 +55,11 @@ func (s *subject) newSources() ([]source, error) {
 // repeats a short list in different orders, so that the result does not depend on how often a file repeats its lines.
 func newSchedule(sources []source, members []int, seed uint64) [][batchSize]*source {
 	random := rand.New(rand.NewPCG(seed, 1))
-	order := make([]*source, len(members))
-	for i, at := range random.Perm(len(members)) {
-		order[i] = &sources[members[at]]
+	order := make([]*source, 0, len(members))
+	for _, at := range firstOrder(len(sources)) {
+		if _, isMember := slices.BinarySearch(members, at); isMember {
+			order = append(order, &sources[at])
+		}
 	}
 	schedule := make([][batchSize]*source, (max(len(order), leastSchedule)+batchSize-1)/batchSize)
 	for i := range len(schedule) * batchSize {
@@ -73,7 +80,7 @@ type hotBatch struct {
 	sum byte
 }
 
-// fill copies the requests of a batch, and loads their strings into the cache.
+// fill copies the requests of a batch, and loads their strings and maps into the cache.
 func (h *hotBatch) fill(batch *[batchSize]*source) {
 	for i, s := range batch {
 		r := &h.requests[i]
@@ -82,6 +89,11 @@ func (h *hotBatch) fill(batch *[batchSize]*source) {
 		r.Resource = resource
 		h.sameAccount[i] = s.sameAccount
 		h.variants[i] = s.variant
+		for name, values := range r.Extra {
+			if name != "" && len(values) > 0 && values[0] != "" {
+				h.sum += name[0] + values[0][0]
+			}
+		}
 		for _, text := range s.texts {
 			for at := len(text) - 1; at > -cacheLine && text != ""; at -= cacheLine {
 				h.sum += text[max(at, 0)]

@@ -24,6 +24,8 @@ type subject struct {
 	known   *policy.Known
 	queries []*policy.Query
 
+	// sources contains the queries, ready to be decided.
+	sources []source
 	// variantOf and decided contain the variant and the decision of each request.
 	variantOf []int
 	decided   []Class
