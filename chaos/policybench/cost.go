@@ -107,6 +107,11 @@ func (s *subject) measureSaving(ctx context.Context, w *worker, whole []programs
 	f := cost.file
 	cost.Sid = f.doc.Sid(cost.Statement)
 	cost.Line = f.doc.Line(cost.Statement)
+	// The machine's speed may have changed since the runs, so each timing is scaled to the time that they report.
+	reported := median(s.seriesOf(cost.Class, s.processors()[0]).each(cpuOf))
+	if s.facts.Statements == 1 {
+		cost.Alone = reported
+	}
 	list, err := f.split()
 	if err != nil || len(list.Statement) == 1 {
 		return err
@@ -119,16 +124,16 @@ func (s *subject) measureSaving(ctx context.Context, w *worker, whole []programs
 	if err != nil {
 		return err
 	}
-	var with, saved []float64
+	var saved, single []float64
 	began := time.Now()
-	for len(with) < estimate.MinRuns || len(with) < 2*DefaultRuns && time.Since(began) < time.Second/4 {
-		ns := s.timeOnce(ctx, w, whole)
-		with = append(with, ns)
-		saved = append(saved, ns-s.timeOnce(ctx, w, rest))
-		cost.Alone = min(cost.Alone, s.timeOnce(ctx, w, alone))
+	for len(saved) < estimate.MinRuns || len(saved) < 2*DefaultRuns && time.Since(began) < time.Second/4 {
+		scale := reported / max(s.timeOnce(ctx, w, whole), 1)
+		saved = append(saved, reported-scale*s.timeOnce(ctx, w, rest))
+		single = append(single, scale*s.timeOnce(ctx, w, alone))
 	}
+	cost.Alone = median(single)
 	cost.Saved = new(estimate.Median(saved))
-	cost.Noise = cost.Saved.Low < max(noiseNS, noiseShare*median(with))
+	cost.Noise = cost.Saved.Low < max(noiseNS, noiseShare*reported)
 	return ctx.Err()
 }
 

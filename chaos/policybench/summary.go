@@ -1,7 +1,6 @@
 package policybench
 
 import (
-	"slices"
 	"strconv"
 
 	"github.com/posternhq/postern/chaos/estimate"
@@ -97,16 +96,15 @@ func (a *Summary) CPUOf(class Class, run int) string {
 	return "-"
 }
 
-// summary combines the runs into one. Percentiles cover the batches of all runs. The CPU time is that of the
-// fastest run, because another tenant of the core can slow down most runs without interrupting them. The other
-// figures are medians.
+// summary combines the runs into one. Percentiles cover the batches of all runs. The other figures are medians, as
+// in a comparison. The fastest runs of two classes could come from moments at which the machine had different speeds.
 func (s *series) summary() Run {
 	middle := func(figure func(Run) float64) float64 { return median(s.each(figure)) }
 	sum := Run{
 		Processors:  s.processors,
 		PerSecond:   middle(func(r Run) float64 { return r.PerSecond }),
 		NS:          middle(func(r Run) float64 { return r.NS }),
-		CPU:         slices.Min(s.each(cpuOf)),
+		CPU:         middle(cpuOf),
 		Elsewhere:   middle(elsewhereOf),
 		P50:         s.latencies.percentile(50),
 		P90:         s.latencies.percentile(90),
