@@ -179,6 +179,7 @@ func (b *Benchmark) runOnce(ctx context.Context, s *subject, progress *Progress)
 		if err != nil {
 			return err
 		}
+		series.constant = r.isConstant()
 		series.runs = append(series.runs, run)
 		series.latencies.add(&latencies)
 		progress.Done++

@@ -206,11 +206,28 @@ func TestDenialIsGeneratedWithoutDenyStatement(t *testing.T) {
 func TestCostliestStatement(t *testing.T) {
 	f := policyOf(t, allowAll, denyLike("aws:UserAgent", "a"), `"Sid":"Slow",`+denyLike("aws:Referer", "*aba?a?b*"),
 		denyLike("aws:UserAgent", "b"))
-	s := benchmarkOf(t, Config{Policies: []*Policy{f}, Requests: requestsWith("aws:Referer", strings.Repeat("ab", 128))}).subjects[0]
+	b := benchmarkOf(t, Config{Policies: []*Policy{f}, Requests: requestsWith("aws:Referer", strings.Repeat("ab", 128))})
+	s := b.subjects[0]
+	if err := b.runOnce(t.Context(), s, &Progress{Length: time.Millisecond}); err != nil {
+		t.Fatal(err)
+	}
 	if err := s.measureCosts(t.Context(), Allowed, time.Hour); err != nil {
 		t.Fatal(err)
 	}
 	if got := s.facts.Costs[0]; got.Sid != "Slow" || got.Line != 4 || got.Noise {
 		t.Errorf("got the costs %+v, want Slow on line 4 first", s.facts.Costs)
+	}
+}
+
+// TestPolicyDecidedInAdvanceIsNoSlowdown uses a limit that the noise of a few nanoseconds would always exceed.
+func TestPolicyDecidedInAdvanceIsNoSlowdown(t *testing.T) {
+	policies := []*Policy{policyOf(t, allowAll), policyOf(t, allowAll, denyLike("aws:SourceVpce", "vpce-1*"))}
+	b := benchmarkOf(t, Config{Policies: policies, MaxSlowdown: new(0.0)})
+	b.config.Runs = 2
+	if err := b.Measure(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if report := b.Judge(evidence.Result{}); report.Verdict != "within" {
+		t.Errorf("got the verdict %s: %s", report.Verdict, report.Evidence.Summary())
 	}
 }

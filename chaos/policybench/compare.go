@@ -124,7 +124,11 @@ func (c *Config) checkLimits(one *Comparison, old, now *series) []*evidence.Requ
 	}
 	if c.MaxSlowdown != nil && old != nil {
 		r := limits.Require("%s: the mean time of a decision grows by at most %g%%", one.Name(), *c.MaxSlowdown)
-		if one.Change != nil {
+		switch {
+		case now.constant && len(c.Policies) > 1:
+			// No policy is faster, and the timings of a few nanoseconds are mostly noise.
+			r.Observe("%s: an edge decides these requests in advance.", one.Name())
+		case one.Change != nil:
 			found := fmt.Sprintf("%s: the time changed by %+.1f%% to %+.1f%%", one.Name(), one.Change.Low, one.Change.High)
 			checkInterval(r, *one.Change, float64(*c.MaxSlowdown), found, fmt.Sprintf("--max-slowdown %g%%", *c.MaxSlowdown))
 		}

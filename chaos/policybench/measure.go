@@ -23,6 +23,15 @@ type runner struct {
 	clock time.Duration
 }
 
+// isConstant reports whether every decision only reads a result that is known in advance.
+func (b *runner) isConstant() bool {
+	return !slices.ContainsFunc(b.members, func(i int) bool {
+		alone := b.programs[b.sources[i].variant].alone()
+		_, isConstant := alone.Constant()
+		return alone == nil || !isConstant
+	})
+}
+
 // Run is the result for one number of CPU cores. Times, bytes and allocations are per decision.
 // Elsewhere is the share of the CPU that other processes used.
 type Run struct {
@@ -58,7 +67,9 @@ type series struct {
 	// members contains the positions of the requests, ascending.
 	members []int
 	// asWritten is true if the policies are neither normalized nor specialized as at an edge (see mixedMethod).
-	asWritten  bool
+	asWritten bool
+	// constant is true if an edge decides all these requests in advance.
+	constant   bool
 	processors int
 	runs       []Run
 	latencies  histogram
