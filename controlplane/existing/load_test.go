@@ -97,7 +97,7 @@ func TestClientsSeeOtherKinds(t *testing.T) {
 		"layer:tools:7")
 	names := []string{"/network/vpc:3", "/db/password", "/cdk-bootstrap/hnb659fds/version"}
 	wantParts(t, shown(ssmv1.NewSSMClient(l.conn).GetParameters(ctx, &ssmv1.GetParametersRequest{Names: names, WithDecryption: new(true)})),
-		"vpc-0000000a", secretPlaceholder, `"invalidParameters":["/cdk-bootstrap/hnb659fds/version"]`)
+		"vpc-0000000a", "postern-placeholder-for-a-secret", `"invalidParameters":["/cdk-bootstrap/hnb659fds/version"]`)
 
 	want := []string{"cannot load these kinds: TransitGateways in", "type GatewayLoadBalancer", "www.example.com. A", "role listed is assumed"}
 	wantParts(t, strings.Join(notes, "\n"), want...)

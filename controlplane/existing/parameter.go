@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/aws/placeholder"
 	ssmv1 "github.com/posternhq/postern/proto/postern/ssm/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -12,9 +13,6 @@ type parameter struct {
 	Type, Value, DataType, Description string
 	Version                            int64
 }
-
-// secretPlaceholder replaces the value of every SecureString, even if a file contains the decrypted value.
-const secretPlaceholder = "postern-placeholder-for-a-secret"
 
 func (d *parameter) recordKey(it *item) state.Key {
 	return it.place.key(statev1.Type_TYPE_PARAMETER, it.id)
@@ -25,7 +23,8 @@ func (d *parameter) create(l *loader, it *item) error {
 	case belongsToCDKBootstrap(it.id):
 		return errOmitted
 	case d.Type == "SecureString":
-		d.Value = secretPlaceholder
+		// A file may contain the decrypted value.
+		d.Value = placeholder.Secret
 	case d.Value == "":
 		return skip("it has no Value. Add the output of: %s", parameters.exports[0].command(parameters, it.place.Region, it.id))
 	}

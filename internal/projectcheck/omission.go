@@ -1,6 +1,10 @@
 package projectcheck
 
-import "slices"
+import (
+	"slices"
+
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+)
 
 // KindNotDeployed is the kind of the doubt that names an Omission.
 const KindNotDeployed = "not-deployed"
@@ -26,6 +30,11 @@ type Omission struct {
 	Subject    string
 	Cause, Fix string
 	Effect     Effect
+	// IsBystander is set if the deployment has continued without the resource. The omission is then only a note, and has no
+	// Effect, unless the cluster finds the resource on the way to an API.
+	IsBystander bool
+	// StandIn describes the resource to the cluster. It is nil for the resources of stacks.
+	StandIn *adminv1.StandIn
 }
 
 // AddOmissions adds a doubt for each omission, and qualifies the defects that the omissions could have caused.

@@ -25,6 +25,12 @@ func (n *Network) ACLs(from, to End, port int32) Hop {
 
 // checkACLsBothWays checks both directions, because ACLs are stateless. The answer goes to one of the source ports.
 func (n *Network) checkACLsBothWays(from, to End, port int32, sourcePorts portRange) Hop {
+	hop := n.applyACLs(from, to, port, sourcePorts)
+	hop.markUnknownIf(n.aclsMayDecide(from, to, !hop.Passes || hop.Partial))
+	return hop
+}
+
+func (n *Network) applyACLs(from, to End, port int32, sourcePorts portRange) Hop {
 	if open, denial := n.checkACLsOneWay(from, to, portRange{port, port}, "request"); len(open) == 0 {
 		return denial
 	}

@@ -23,6 +23,7 @@ func (n *Network) Egress(from, to End, port int32) Hop {
 	} else {
 		hop.Passes = false
 		hop.Detail = fmt.Sprintf("no rule allows TCP %d to %s", port, to.addressText())
+		hop.markUnknownIf(groupsMayAllow(from, port, true))
 	}
 	return hop
 }
@@ -41,6 +42,7 @@ func (n *Network) Ingress(from, to End, port int32) Hop {
 	} else {
 		hop.Passes = false
 		hop.Detail = fmt.Sprintf("no rule allows TCP %d from %s", port, from.addressText())
+		hop.markUnknownIf(groupsMayAllow(to, port, false))
 	}
 	return hop
 }

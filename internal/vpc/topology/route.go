@@ -40,11 +40,13 @@ func (n *Network) routeHopsOneWay(routeKind, gatewayKind string, from, to End) [
 	r, prefix := from.RouteTo(to.Address)
 	if r == nil {
 		hop.Detail = fmt.Sprintf("the table of %s has no route to %s", from.Subnet, to.Address)
+		hop.markUnknownIf(from.hasRouteToPlaceholder())
 		return []Hop{hop}
 	}
 	hop.Detail = prefix.String() + " → " + RouteTarget(r)
 	hop.CIDR = prefix.String()
 	hop.LeadsTo = RouteTarget(r)
+	hop.markUnknownIf(r.GetGatewayId() != local && from.hasRouteToPlaceholder())
 	switch {
 	case r.GetState() != active:
 		hop.Detail += " is a blackhole" + n.whyBlackhole(from.VPC, r)

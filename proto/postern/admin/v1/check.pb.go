@@ -86,8 +86,10 @@ type CheckRequest struct {
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	// These two fields limit the check, and the response then has no findings. A method is written as "GET /pets/{id}".
 	// A client is written as in CallerAccess.
-	Methods       []string `protobuf:"bytes,3,rep,name=methods,proto3" json:"methods,omitempty"`
-	Clients       []string `protobuf:"bytes,4,rep,name=clients,proto3" json:"clients,omitempty"`
+	Methods []string `protobuf:"bytes,3,rep,name=methods,proto3" json:"methods,omitempty"`
+	Clients []string `protobuf:"bytes,4,rep,name=clients,proto3" json:"clients,omitempty"`
+	// The resources that the deployment has left out, other than those of stacks, which the cluster knows.
+	StandIns      []*StandIn `protobuf:"bytes,5,rep,name=stand_ins,json=standIns,proto3" json:"stand_ins,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -150,6 +152,78 @@ func (x *CheckRequest) GetClients() []string {
 	return nil
 }
 
+func (x *CheckRequest) GetStandIns() []*StandIn {
+	if x != nil {
+		return x.StandIns
+	}
+	return nil
+}
+
+// StandIn is a resource that exists on AWS, but that the cluster lacks or has with made-up values. It causes the doubt
+// not-deployed if it refers to a part of the way to an API.
+type StandIn struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The subject of the doubt, such as Terraform's address of the resource.
+	Subject string `protobuf:"bytes,1,opt,name=subject,proto3" json:"subject,omitempty"`
+	// Such as aws_cloudfront_distribution.
+	Type string `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"`
+	// The resource's arguments as JSON.
+	Arguments     string `protobuf:"bytes,3,opt,name=arguments,proto3" json:"arguments,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StandIn) Reset() {
+	*x = StandIn{}
+	mi := &file_postern_admin_v1_check_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StandIn) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StandIn) ProtoMessage() {}
+
+func (x *StandIn) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_admin_v1_check_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StandIn.ProtoReflect.Descriptor instead.
+func (*StandIn) Descriptor() ([]byte, []int) {
+	return file_postern_admin_v1_check_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *StandIn) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *StandIn) GetType() string {
+	if x != nil {
+		return x.Type
+	}
+	return ""
+}
+
+func (x *StandIn) GetArguments() string {
+	if x != nil {
+		return x.Arguments
+	}
+	return ""
+}
+
 // CheckResponse holds the APIs that a node could check in about two seconds.
 type CheckResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -172,7 +246,7 @@ type CheckResponse struct {
 
 func (x *CheckResponse) Reset() {
 	*x = CheckResponse{}
-	mi := &file_postern_admin_v1_check_proto_msgTypes[1]
+	mi := &file_postern_admin_v1_check_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -184,7 +258,7 @@ func (x *CheckResponse) String() string {
 func (*CheckResponse) ProtoMessage() {}
 
 func (x *CheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_check_proto_msgTypes[1]
+	mi := &file_postern_admin_v1_check_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -197,7 +271,7 @@ func (x *CheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckResponse.ProtoReflect.Descriptor instead.
 func (*CheckResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_check_proto_rawDescGZIP(), []int{1}
+	return file_postern_admin_v1_check_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *CheckResponse) GetApis() []*CheckedApi {
@@ -269,7 +343,7 @@ type CheckedNetwork struct {
 
 func (x *CheckedNetwork) Reset() {
 	*x = CheckedNetwork{}
-	mi := &file_postern_admin_v1_check_proto_msgTypes[2]
+	mi := &file_postern_admin_v1_check_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -281,7 +355,7 @@ func (x *CheckedNetwork) String() string {
 func (*CheckedNetwork) ProtoMessage() {}
 
 func (x *CheckedNetwork) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_check_proto_msgTypes[2]
+	mi := &file_postern_admin_v1_check_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -294,7 +368,7 @@ func (x *CheckedNetwork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckedNetwork.ProtoReflect.Descriptor instead.
 func (*CheckedNetwork) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_check_proto_rawDescGZIP(), []int{2}
+	return file_postern_admin_v1_check_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *CheckedNetwork) GetId() string {
@@ -342,7 +416,7 @@ type CheckedApi struct {
 
 func (x *CheckedApi) Reset() {
 	*x = CheckedApi{}
-	mi := &file_postern_admin_v1_check_proto_msgTypes[3]
+	mi := &file_postern_admin_v1_check_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -354,7 +428,7 @@ func (x *CheckedApi) String() string {
 func (*CheckedApi) ProtoMessage() {}
 
 func (x *CheckedApi) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_check_proto_msgTypes[3]
+	mi := &file_postern_admin_v1_check_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -367,7 +441,7 @@ func (x *CheckedApi) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckedApi.ProtoReflect.Descriptor instead.
 func (*CheckedApi) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_check_proto_rawDescGZIP(), []int{3}
+	return file_postern_admin_v1_check_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *CheckedApi) GetId() string {
@@ -434,7 +508,7 @@ type CheckedStage struct {
 
 func (x *CheckedStage) Reset() {
 	*x = CheckedStage{}
-	mi := &file_postern_admin_v1_check_proto_msgTypes[4]
+	mi := &file_postern_admin_v1_check_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -446,7 +520,7 @@ func (x *CheckedStage) String() string {
 func (*CheckedStage) ProtoMessage() {}
 
 func (x *CheckedStage) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_check_proto_msgTypes[4]
+	mi := &file_postern_admin_v1_check_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -459,7 +533,7 @@ func (x *CheckedStage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckedStage.ProtoReflect.Descriptor instead.
 func (*CheckedStage) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_check_proto_rawDescGZIP(), []int{4}
+	return file_postern_admin_v1_check_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *CheckedStage) GetName() string {
@@ -505,7 +579,7 @@ type CallerAccess struct {
 
 func (x *CallerAccess) Reset() {
 	*x = CallerAccess{}
-	mi := &file_postern_admin_v1_check_proto_msgTypes[5]
+	mi := &file_postern_admin_v1_check_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -517,7 +591,7 @@ func (x *CallerAccess) String() string {
 func (*CallerAccess) ProtoMessage() {}
 
 func (x *CallerAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_check_proto_msgTypes[5]
+	mi := &file_postern_admin_v1_check_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -530,7 +604,7 @@ func (x *CallerAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallerAccess.ProtoReflect.Descriptor instead.
 func (*CallerAccess) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_check_proto_rawDescGZIP(), []int{5}
+	return file_postern_admin_v1_check_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *CallerAccess) GetCaller() string {
@@ -578,7 +652,7 @@ type MethodAccess struct {
 
 func (x *MethodAccess) Reset() {
 	*x = MethodAccess{}
-	mi := &file_postern_admin_v1_check_proto_msgTypes[6]
+	mi := &file_postern_admin_v1_check_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -590,7 +664,7 @@ func (x *MethodAccess) String() string {
 func (*MethodAccess) ProtoMessage() {}
 
 func (x *MethodAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_check_proto_msgTypes[6]
+	mi := &file_postern_admin_v1_check_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -603,7 +677,7 @@ func (x *MethodAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MethodAccess.ProtoReflect.Descriptor instead.
 func (*MethodAccess) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_check_proto_rawDescGZIP(), []int{6}
+	return file_postern_admin_v1_check_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *MethodAccess) GetMethods() []string {
@@ -663,7 +737,7 @@ type NetworkAccess struct {
 
 func (x *NetworkAccess) Reset() {
 	*x = NetworkAccess{}
-	mi := &file_postern_admin_v1_check_proto_msgTypes[7]
+	mi := &file_postern_admin_v1_check_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -675,7 +749,7 @@ func (x *NetworkAccess) String() string {
 func (*NetworkAccess) ProtoMessage() {}
 
 func (x *NetworkAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_check_proto_msgTypes[7]
+	mi := &file_postern_admin_v1_check_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -688,7 +762,7 @@ func (x *NetworkAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkAccess.ProtoReflect.Descriptor instead.
 func (*NetworkAccess) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_check_proto_rawDescGZIP(), []int{7}
+	return file_postern_admin_v1_check_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *NetworkAccess) GetNetwork() string {
@@ -783,7 +857,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_postern_admin_v1_check_proto_msgTypes[8]
+	mi := &file_postern_admin_v1_check_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -795,7 +869,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_check_proto_msgTypes[8]
+	mi := &file_postern_admin_v1_check_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -808,7 +882,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_check_proto_rawDescGZIP(), []int{8}
+	return file_postern_admin_v1_check_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Finding) GetSeverity() Severity {
@@ -871,13 +945,18 @@ var File_postern_admin_v1_check_proto protoreflect.FileDescriptor
 
 const file_postern_admin_v1_check_proto_rawDesc = "" +
 	"\n" +
-	"\x1cpostern/admin/v1/check.proto\x12\x10postern.admin.v1\"z\n" +
+	"\x1cpostern/admin/v1/check.proto\x12\x10postern.admin.v1\"\xb2\x01\n" +
 	"\fCheckRequest\x12\x17\n" +
 	"\aapi_ids\x18\x01 \x03(\tR\x06apiIds\x12\x1d\n" +
 	"\n" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\x12\x18\n" +
 	"\amethods\x18\x03 \x03(\tR\amethods\x12\x18\n" +
-	"\aclients\x18\x04 \x03(\tR\aclients\"\xcf\x02\n" +
+	"\aclients\x18\x04 \x03(\tR\aclients\x126\n" +
+	"\tstand_ins\x18\x05 \x03(\v2\x19.postern.admin.v1.StandInR\bstandIns\"U\n" +
+	"\aStandIn\x12\x18\n" +
+	"\asubject\x18\x01 \x01(\tR\asubject\x12\x12\n" +
+	"\x04type\x18\x02 \x01(\tR\x04type\x12\x1c\n" +
+	"\targuments\x18\x03 \x01(\tR\targuments\"\xcf\x02\n" +
 	"\rCheckResponse\x120\n" +
 	"\x04apis\x18\x01 \x03(\v2\x1c.postern.admin.v1.CheckedApiR\x04apis\x125\n" +
 	"\bfindings\x18\x02 \x03(\v2\x19.postern.admin.v1.FindingR\bfindings\x12&\n" +
@@ -960,33 +1039,35 @@ func file_postern_admin_v1_check_proto_rawDescGZIP() []byte {
 }
 
 var file_postern_admin_v1_check_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_postern_admin_v1_check_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_postern_admin_v1_check_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_postern_admin_v1_check_proto_goTypes = []any{
 	(Severity)(0),          // 0: postern.admin.v1.Severity
 	(*CheckRequest)(nil),   // 1: postern.admin.v1.CheckRequest
-	(*CheckResponse)(nil),  // 2: postern.admin.v1.CheckResponse
-	(*CheckedNetwork)(nil), // 3: postern.admin.v1.CheckedNetwork
-	(*CheckedApi)(nil),     // 4: postern.admin.v1.CheckedApi
-	(*CheckedStage)(nil),   // 5: postern.admin.v1.CheckedStage
-	(*CallerAccess)(nil),   // 6: postern.admin.v1.CallerAccess
-	(*MethodAccess)(nil),   // 7: postern.admin.v1.MethodAccess
-	(*NetworkAccess)(nil),  // 8: postern.admin.v1.NetworkAccess
-	(*Finding)(nil),        // 9: postern.admin.v1.Finding
+	(*StandIn)(nil),        // 2: postern.admin.v1.StandIn
+	(*CheckResponse)(nil),  // 3: postern.admin.v1.CheckResponse
+	(*CheckedNetwork)(nil), // 4: postern.admin.v1.CheckedNetwork
+	(*CheckedApi)(nil),     // 5: postern.admin.v1.CheckedApi
+	(*CheckedStage)(nil),   // 6: postern.admin.v1.CheckedStage
+	(*CallerAccess)(nil),   // 7: postern.admin.v1.CallerAccess
+	(*MethodAccess)(nil),   // 8: postern.admin.v1.MethodAccess
+	(*NetworkAccess)(nil),  // 9: postern.admin.v1.NetworkAccess
+	(*Finding)(nil),        // 10: postern.admin.v1.Finding
 }
 var file_postern_admin_v1_check_proto_depIdxs = []int32{
-	4, // 0: postern.admin.v1.CheckResponse.apis:type_name -> postern.admin.v1.CheckedApi
-	9, // 1: postern.admin.v1.CheckResponse.findings:type_name -> postern.admin.v1.Finding
-	3, // 2: postern.admin.v1.CheckResponse.networks:type_name -> postern.admin.v1.CheckedNetwork
-	5, // 3: postern.admin.v1.CheckedApi.stages:type_name -> postern.admin.v1.CheckedStage
-	8, // 4: postern.admin.v1.CheckedApi.networks:type_name -> postern.admin.v1.NetworkAccess
-	6, // 5: postern.admin.v1.CheckedStage.callers:type_name -> postern.admin.v1.CallerAccess
-	7, // 6: postern.admin.v1.CallerAccess.methods:type_name -> postern.admin.v1.MethodAccess
-	0, // 7: postern.admin.v1.Finding.severity:type_name -> postern.admin.v1.Severity
-	8, // [8:8] is the sub-list for method output_type
-	8, // [8:8] is the sub-list for method input_type
-	8, // [8:8] is the sub-list for extension type_name
-	8, // [8:8] is the sub-list for extension extendee
-	0, // [0:8] is the sub-list for field type_name
+	2,  // 0: postern.admin.v1.CheckRequest.stand_ins:type_name -> postern.admin.v1.StandIn
+	5,  // 1: postern.admin.v1.CheckResponse.apis:type_name -> postern.admin.v1.CheckedApi
+	10, // 2: postern.admin.v1.CheckResponse.findings:type_name -> postern.admin.v1.Finding
+	4,  // 3: postern.admin.v1.CheckResponse.networks:type_name -> postern.admin.v1.CheckedNetwork
+	6,  // 4: postern.admin.v1.CheckedApi.stages:type_name -> postern.admin.v1.CheckedStage
+	9,  // 5: postern.admin.v1.CheckedApi.networks:type_name -> postern.admin.v1.NetworkAccess
+	7,  // 6: postern.admin.v1.CheckedStage.callers:type_name -> postern.admin.v1.CallerAccess
+	8,  // 7: postern.admin.v1.CallerAccess.methods:type_name -> postern.admin.v1.MethodAccess
+	0,  // 8: postern.admin.v1.Finding.severity:type_name -> postern.admin.v1.Severity
+	9,  // [9:9] is the sub-list for method output_type
+	9,  // [9:9] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_postern_admin_v1_check_proto_init() }
@@ -1000,7 +1081,7 @@ func file_postern_admin_v1_check_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_admin_v1_check_proto_rawDesc), len(file_postern_admin_v1_check_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -62,6 +62,8 @@ const (
 	Reason_REASON_STATUS_REMAPPED Reason = 16
 	// The edge fails to map the backend's response, for example because no integration response matches.
 	Reason_REASON_RESPONSE_FAILS Reason = 17
+	// The result depends on a value that Postern has made up, or on a part of an export that it lacks.
+	Reason_REASON_UNKNOWN_VALUE Reason = 18
 )
 
 // Enum value maps for Reason.
@@ -85,6 +87,7 @@ var (
 		15: "REASON_ERROR_STATUS",
 		16: "REASON_STATUS_REMAPPED",
 		17: "REASON_RESPONSE_FAILS",
+		18: "REASON_UNKNOWN_VALUE",
 	}
 	Reason_value = map[string]int32{
 		"REASON_UNSPECIFIED":          0,
@@ -105,6 +108,7 @@ var (
 		"REASON_ERROR_STATUS":         15,
 		"REASON_STATUS_REMAPPED":      16,
 		"REASON_RESPONSE_FAILS":       17,
+		"REASON_UNKNOWN_VALUE":        18,
 	}
 )
 
@@ -139,7 +143,7 @@ var File_postern_hop_v1_reason_proto protoreflect.FileDescriptor
 
 const file_postern_hop_v1_reason_proto_rawDesc = "" +
 	"\n" +
-	"\x1bpostern/hop/v1/reason.proto\x12\x0epostern.hop.v1*\xd3\x03\n" +
+	"\x1bpostern/hop/v1/reason.proto\x12\x0epostern.hop.v1*\xed\x03\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x1f\n" +
 	"\x1bREASON_RESOLVES_TO_ENDPOINT\x10\x01\x12\x17\n" +
@@ -159,7 +163,8 @@ const file_postern_hop_v1_reason_proto_rawDesc = "" +
 	"\x10REASON_NO_OBJECT\x10\x0e\x12\x17\n" +
 	"\x13REASON_ERROR_STATUS\x10\x0f\x12\x1a\n" +
 	"\x16REASON_STATUS_REMAPPED\x10\x10\x12\x19\n" +
-	"\x15REASON_RESPONSE_FAILS\x10\x11B9Z7github.com/posternhq/postern/proto/postern/hop/v1;hopv1b\x06proto3"
+	"\x15REASON_RESPONSE_FAILS\x10\x11\x12\x18\n" +
+	"\x14REASON_UNKNOWN_VALUE\x10\x12B9Z7github.com/posternhq/postern/proto/postern/hop/v1;hopv1b\x06proto3"
 
 var (
 	file_postern_hop_v1_reason_proto_rawDescOnce sync.Once
