@@ -387,7 +387,7 @@ func (s *Step) make(operation string, more values) Answer {
 	return made
 }
 
-var placeholder = pattern.Lazy(`\{(\w+)\}`)
+var refMember = pattern.Lazy(`\{(\w+)\}`)
 
 // learn reads the physical ID and the attributes of a resource from a response that describes it.
 func (s *Step) learn(is Answer) {
@@ -396,7 +396,7 @@ func (s *Step) learn(is Answer) {
 		known, _ := tree.Text(s.known()[id])
 		s.physical = cmp.Or(known, is.find(id), is.find("id"))
 		if s.row.ref != "" {
-			s.physical = placeholder().ReplaceAllStringFunc(s.row.ref, func(found string) string {
+			s.physical = refMember().ReplaceAllStringFunc(s.row.ref, func(found string) string {
 				name := strings.Trim(found, "{}")
 				if name[0] >= 'a' {
 					return is.find(name)
