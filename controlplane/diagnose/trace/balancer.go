@@ -160,6 +160,10 @@ func (f *forwarding) chooseRule(p *adminv1.ConnectionPath, l *statev1.Listener) 
 		hop.Detail = "answers with the fixed status " + status + ", and calls no target"
 		hop.Reason = hopv1.Reason_REASON_RULE_RESPONDS
 	}
+	if hasUnknownRule(l) {
+		hop = unknownHop(reach.KindRule, "a rule of the listener")
+		hop.Subject = rule.GetPriority()
+	}
 	upperCase := *request
 	upperCase.Method = strings.ToUpper(request.Method)
 	if rules.Match(&upperCase) != rule {

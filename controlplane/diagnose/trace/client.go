@@ -198,6 +198,7 @@ func (t *trace) signer(name string) (*edgev1.AccessKey, error) {
 	} else {
 		return nil, apierr.NotFound("There is no role or user %q to sign the request", name)
 	}
+	t.noteSignerPolicies(holder)
 	p := holder.Principal()
 	key.Type = string(p.Type)
 	key.UserId = p.UserID

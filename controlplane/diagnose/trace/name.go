@@ -50,6 +50,10 @@ func (t *trace) followAnswers() error {
 		return err
 	}
 	t.passAnswers(explained)
+	if hop, isUnknown := t.unknownRecord(); isUnknown {
+		addHops(t.newPath(t.target.host), hop)
+		return nil
+	}
 	faulty := lookupFaultHop(explained)
 	if faulty != nil && !faulty.GetPasses() {
 		t.newPath(t.target.host).Hops = []*adminv1.Hop{faulty}

@@ -101,8 +101,19 @@ func (t *trace) followDryRun(p *adminv1.ConnectionPath, run *dryRun) error {
 	p.Status = run.result.GetStatus()
 	addTransportDoubts(p, run.probe.GetHeaders())
 	t.addDoubtAboutSource(p, run)
+	unknownPolicy := t.unknownPolicy(run)
 	for _, step := range run.result.GetSteps() {
 		hop := t.hopOfStep(step, run)
+		stops := step.GetOutcome() == edgev1.StepOutcome_STEP_OUTCOME_STOPS
+		if unknownPolicy != "" && (hop.Kind == hopkind.Policies || hop.Kind == hopkind.Authorizer || stops && hop.Kind == hopkind.Caller) {
+			addHops(p, unknownHop(hopkind.Policies, unknownPolicy))
+			// Whether credentials would help depends on the unknown value too.
+			if stops || hop.Kind == hopkind.Authorizer {
+				p.Status = 0
+				return nil
+			}
+			continue
+		}
 		if step.GetPartial() {
 			hop.Passes = true
 			hop.Partial = true

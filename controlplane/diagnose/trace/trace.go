@@ -41,6 +41,8 @@ type trace struct {
 	calledFunctions []string
 	// integrationRoles holds the credentials of the integrations on the paths.
 	integrationRoles []string
+	// signerPolicies holds the documents of the role or user that signs the request.
+	signerPolicies []string
 	// methodDoubts holds the doubts about the methods that serve the request.
 	methodDoubts []leniency.Doubt
 	// programEndpoint is the VPC endpoint through which a program calls an AWS service, or nil.
@@ -97,6 +99,7 @@ func (t *trace) explain() (*adminv1.ExplainConnectionResponse, error) {
 			if len(clients) > 1 {
 				p.Choices = slices.Insert(p.Choices, 0, "from "+t.client.at.Subnet())
 			}
+			discountUnknownValues(p)
 			paths = append(paths, p)
 		}
 	}

@@ -1,6 +1,7 @@
 package leniency
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 
@@ -39,4 +40,35 @@ func doubtsOfLeftOutFilters(v *state.View, r *statev1.Record) (doubts []Doubt) {
 		}
 	}
 	return doubts
+}
+
+// IsLeftOut reports whether a stack has skipped a resource, or has created it on the server of other services. Either way,
+// no request passes the resource here.
+func IsLeftOut(r *statev1.StackResource) bool {
+	var attributes struct {
+		LeftOut     bool
+		RemoteStack string `json:"Postern::RemoteStack"`
+	}
+	err := json.Unmarshal([]byte(r.GetState().GetAttributes()), &attributes)
+	return err == nil && r.GetStatus() != "DELETE_COMPLETE" && (attributes.LeftOut || attributes.RemoteStack != "")
+}
+
+// IsFilter reports whether a resource type of stacks has the doubt left-out wherever it can block requests.
+func IsFilter(kind string) bool { return filterType().MatchString(kind) }
+
+type inventedIDsKey struct{}
+
+// InventedIDs returns the physical IDs of the left-out resources, other than ARNs and the names that their templates state.
+// The caller must not modify the result.
+func InventedIDs(v *state.View) []string {
+	return state.Memoize(v, inventedIDsKey{}, func(v *state.View) (ids []string) {
+		for record := range v.All(statev1.Type_TYPE_STACK_RESOURCE) {
+			r := record.GetStackResource()
+			id := r.GetState().GetPhysicalId()
+			if !strings.HasPrefix(id, "arn:") && !strings.Contains(r.GetState().GetProperties(), id) && IsLeftOut(r) {
+				ids = append(ids, id)
+			}
+		}
+		return ids
+	})
 }
