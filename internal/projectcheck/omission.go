@@ -37,14 +37,31 @@ type Omission struct {
 	StandIn *adminv1.StandIn
 }
 
-// AddOmissions adds a doubt for each omission, and qualifies the defects that the omissions could have caused.
+// AddOmissions adds a finding for each omission, and qualifies the defects that the omissions could have caused. The report
+// must already contain the cluster's doubts about the resources on the way to an API.
 func (r *Report) AddOmissions(omissions []Omission) {
+	var onTheWay []string
+	for _, f := range r.Findings {
+		if f.Kind == KindNotDeployed {
+			onTheWay = append(onTheWay, f.Subject)
+		}
+	}
+	r.affectingAccess = append(r.affectingAccess, onTheWay...)
 	worst := Unrelated
 	for _, o := range omissions {
+		switch {
+		case !o.IsBystander:
+			r.add(Finding{Severity: Doubt, Kind: KindNotDeployed, Subject: o.Subject, Cause: o.Cause, Fix: o.Fix})
+		case !slices.Contains(onTheWay, o.Subject):
+			r.add(Finding{Severity: Note, Kind: KindNotDeployed, Subject: o.Subject, Cause: o.Cause})
+			continue
+		}
 		worst = max(worst, o.Effect)
-		r.add(Finding{Severity: Doubt, Kind: KindNotDeployed, Subject: o.Subject, Cause: o.Cause, Fix: o.Fix})
 		if o.Effect != Unrelated {
 			r.affectingAccess = append(r.affectingAccess, o.Subject)
+		}
+		if o.Effect == Interrupts && !o.IsBystander {
+			r.failures = append(r.failures, o.Subject)
 		}
 	}
 	for i := range r.Findings {

@@ -44,3 +44,27 @@ func TestOmissions(t *testing.T) {
 		}
 	}
 }
+
+func TestBystanderIsOnlyDoubtedOnTheWay(t *testing.T) {
+	r := exampleReport()
+	r.Findings = nil
+	table := Omission{Subject: "table", IsBystander: true, Effect: Interrupts}
+	r.AddOmissions([]Omission{table})
+	if code := r.Result().Status().ExitCode(); code != 0 || !r.IsComplete() || len(r.Open(Note)) != 1 {
+		t.Errorf("got the exit code %d and the findings %+v, want a pass with a note", code, r.Findings)
+	}
+
+	r.Findings = []Finding{
+		{Severity: Doubt, Kind: "missing-service", Subject: "limit"},
+		{Severity: Doubt, Kind: KindNotDeployed, Subject: "front"},
+		{Severity: Doubt, Kind: "unused-parameter", Subject: "bug"},
+	}
+	r.AddOmissions([]Omission{table, {Subject: "front", IsBystander: true}})
+	var order []string
+	for _, f := range r.Findings {
+		order = append(order, string(f.Severity)+" "+f.Subject)
+	}
+	if got, want := strings.Join(order, ", "), "doubt bug, doubt front, doubt limit, note table"; got != want || r.IsComplete() {
+		t.Errorf("got %s, want %s in an incomplete report", got, want)
+	}
+}

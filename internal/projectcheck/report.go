@@ -34,6 +34,8 @@ type Report struct {
 
 	// affectingAccess lists the subjects of the omissions that can change who can call what.
 	affectingAccess []string
+	// failures lists the subjects of the omissions that have interrupted the deployment.
+	failures []string
 }
 
 // Stage says who can call one stage of an API.
@@ -97,10 +99,15 @@ const (
 // Progress is told how many APIs have been checked.
 type Progress func(checked, total int)
 
-// Collect checks all APIs that the caller may read.
-func Collect(ctx context.Context, admin adminv1.AdminClient, progress Progress) (*Report, error) {
+// Collect checks all APIs that the caller may read, and adds the omissions of their deployment.
+func Collect(ctx context.Context, admin adminv1.AdminClient, progress Progress, omissions ...Omission) (*Report, error) {
 	r := &Report{Stages: []Stage{}, Findings: []Finding{}, Calls: Calls{Functions: []string{}}, Scope: []string{}}
 	request := &adminv1.CheckRequest{}
+	for _, o := range omissions {
+		if o.StandIn != nil {
+			request.StandIns = append(request.StandIns, o.StandIn)
+		}
+	}
 	for more := true; more; more = request.GetPageToken() != "" {
 		page, err := admin.Check(ctx, request)
 		if err != nil {
@@ -111,7 +118,7 @@ func Collect(ctx context.Context, admin adminv1.AdminClient, progress Progress) 
 		request.PageToken = page.GetNextPageToken()
 	}
 	slices.SortFunc(r.Stages, func(a, b Stage) int { return cmp.Compare(a.Name, b.Name) })
-	r.sortFindings()
+	r.AddOmissions(omissions)
 	return r, nil
 }
 
@@ -193,10 +200,28 @@ func (r *Report) add(f Finding) {
 	}
 }
 
+// limitKinds lists the kinds of findings that describe what Postern lacks, rather than a likely mistake in the project.
+var limitKinds = []string{KindNotDeployed, "missing-service", "left-out", "unknown-permissions"}
+
+// rank orders the findings of one severity. A failed deployment comes first, because it may have caused the others.
+func (r *Report) rank(f Finding) int {
+	switch {
+	case f.Accepted:
+		return 4
+	case f.Kind == KindNotDeployed && slices.Contains(r.failures, f.Subject):
+		return 0
+	case f.Kind == KindNotDeployed && slices.Contains(r.affectingAccess, f.Subject), f.Kind == kindNotJudged:
+		return 2
+	case slices.Contains(limitKinds, f.Kind):
+		return 3
+	}
+	return 1
+}
+
 func (r *Report) sortFindings() {
 	slices.SortStableFunc(r.Findings, func(a, b Finding) int {
 		bySeverity := slices.Index(severities, a.Severity) - slices.Index(severities, b.Severity)
-		return cmp.Or(bySeverity, cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Subject, b.Subject))
+		return cmp.Or(bySeverity, r.rank(a)-r.rank(b), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Subject, b.Subject))
 	})
 }
 
@@ -249,6 +274,7 @@ func (r *Report) Accept(entries []string) {
 			r.Findings[i].Accepted = true
 		}
 	}
+	r.sortFindings()
 }
 
 // Open returns the findings of a severity that the user has not accepted.

@@ -63,8 +63,9 @@ On Linux, connections are intercepted, so this also holds for programs that igno
 macOS and Windows, with --proxy, and where the kernel forbids interception, a program that ignores both can reach AWS.
 On every system, so can Docker's containers, 32-bit programs, and programs with a SOCKS or TLS proxy of their own.
 
-If the command fails, the check judges what was deployed. The doubt not-deployed names the rest, including the resources
-that stacks have skipped because Postern lacks their types.
+Stacks and Terraform continue past the resources that Postern lacks, with made-up values. One note names these resources.
+On the way to an API, such a resource or value is a doubt. If the command fails, the check judges what was deployed,
+and the doubt not-deployed names the rest.
 
 The check then runs each function of an integration or an authorizer once, with a made-up request, and also judges the
 requests that the command has sent. It reports failed imports, malformed responses, blocked connections and timeouts.
@@ -110,15 +111,16 @@ func (c *Command) prepareFiles() (projectcheck.File, error) {
 func (c *Command) judge(
 	ctx context.Context, g *cli.Globals, admin adminv1.AdminClient, expected projectcheck.File, temporary *temporaryCluster,
 ) error {
-	report, err := c.collect(ctx, g, admin)
+	var omissions []projectcheck.Omission
+	if temporary != nil {
+		omissions = temporary.omissions
+	}
+	report, err := c.collect(ctx, g, admin, omissions)
 	if status.Code(err) == codes.Unimplemented && temporary == nil {
 		return errors.New("the cluster runs a release without postern check: upgrade its nodes")
 	}
 	if err != nil {
 		return err
-	}
-	if temporary != nil {
-		report.AddOmissions(temporary.omissions)
 	}
 	if err := c.judgeFunctions(ctx, g, report); err != nil {
 		return err
@@ -158,7 +160,9 @@ func (c *Command) judge(
 // quietPeriod is how long the command works before it says what it is doing.
 const quietPeriod = 2 * time.Second
 
-func (c *Command) collect(ctx context.Context, g *cli.Globals, admin adminv1.AdminClient) (*projectcheck.Report, error) {
+func (c *Command) collect(
+	ctx context.Context, g *cli.Globals, admin adminv1.AdminClient, omissions []projectcheck.Omission,
+) (*projectcheck.Report, error) {
 	announced := make(chan struct{})
 	announce := time.AfterFunc(quietPeriod, func() {
 		defer close(announced)
@@ -175,7 +179,7 @@ func (c *Command) collect(ctx context.Context, g *cli.Globals, admin adminv1.Adm
 		if checked < total {
 			cli.Fprintf(g.Stderr, "Checked %d of %d APIs.\n", checked, total)
 		}
-	})
+	}, omissions...)
 	if err == nil && unsettled != nil {
 		report.AddUnsettled(*unsettled)
 	}

@@ -118,20 +118,33 @@ func rowsOf(s projectcheck.Stage) (rows [][]string) {
 	return rows
 }
 
-// mergeOmissions joins the subjects of omissions that differ in nothing else, such as those of one Terraform run.
+// mergeOmissions joins the omissions that have the same fix into one entry. Those off the way to an API need no details.
 func mergeOmissions(findings []projectcheck.Finding) (merged []projectcheck.Finding) {
 	for _, f := range findings {
+		if f.Kind == projectcheck.KindNotDeployed && f.Severity == projectcheck.Note {
+			f.Cause = "Postern lacks these resources or their values, and none of them is on the way to an API."
+			f.Accepted = false
+		}
 		i := slices.IndexFunc(merged, func(other projectcheck.Finding) bool {
 			other.Subject = f.Subject
+			other.Cause = f.Cause
 			return f.Kind == projectcheck.KindNotDeployed && other == f
 		})
 		if i < 0 {
 			merged = append(merged, f)
-		} else {
-			merged[i].Subject += ", " + f.Subject
+			continue
 		}
+		merged[i].Subject = joinOnce(merged[i].Subject, ", ", f.Subject)
+		merged[i].Cause = joinOnce(merged[i].Cause, " ", f.Cause)
 	}
 	return merged
+}
+
+func joinOnce(list, separator, item string) string {
+	if strings.Contains(separator+list+separator, separator+item+separator) {
+		return list
+	}
+	return list + separator + item
 }
 
 func printFindings(w io.Writer, findings []projectcheck.Finding) {

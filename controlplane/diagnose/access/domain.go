@@ -6,6 +6,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/diagnose/internal/distinct"
 	"github.com/posternhq/postern/dataplane/policy"
+	"github.com/posternhq/postern/internal/aws/placeholder"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 
@@ -23,6 +24,9 @@ func privateDomainOf(d *apigatewayv1.DomainName) *PrivateDomain {
 	arn := strings.Replace(d.GetDomainNameArn(), ":apigateway:", ":execute-api:", 1)
 	return &PrivateDomain{Name: d.GetDomainName(), ARN: arn, policyText: d.GetPolicy()}
 }
+
+// HasPlaceholder reports whether the name's policy contains a made-up value.
+func (d *PrivateDomain) HasPlaceholder() bool { return placeholder.OccursIn(d.policyText) }
 
 // openingAt returns what the policies let through to the domain name. requiresSignature says whether any of the methods in
 // question does.

@@ -41,6 +41,8 @@ type Name struct {
 	failsOver bool
 	// Domain is nil unless the name leads through a private domain name.
 	Domain *PrivateDomain
+	// targets holds the host names to which the records of a custom domain name are meant to point.
+	targets []string
 	// intendedStage is set if the host uses routing rules or rewrites, which may send a request to another stage.
 	intendedStage string
 	// keptPath is the base path of a routing rule that does not strip it. Only paths below it reach the stage.
@@ -113,6 +115,7 @@ func Names(api *apigatewayv1.RestApi, stage, region string, routes []Route) []Na
 func (r Route) name(stage string) Name {
 	domain := r.Domain.GetDomainName()
 	name := Name{Host: strings.Replace(domain, "*", "any", 1), base: r.StrippedPath, IsCustom: true, Domain: privateDomainOf(r.Domain)}
+	name.targets = []string{r.Domain.GetRegionalDomainName(), r.Domain.GetDistributionDomainName()}
 	if r.Stage == "" {
 		name.base += "/" + stage
 	}

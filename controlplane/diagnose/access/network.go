@@ -39,6 +39,7 @@ type Endpoint struct {
 
 // listener is a listener of a load balancer that has an endpoint among its targets.
 type listener struct {
+	balancer  *statev1.LoadBalancer
 	host      string
 	port      int32
 	plainHTTP bool
@@ -120,6 +121,7 @@ func (n *network) addListeners(s *Survey, hidden map[string]bool) {
 			protocol := l.GetListener().GetProtocol()
 			if len(behind) > 0 {
 				n.listeners = append(n.listeners, &listener{
+					balancer:     r.GetLoadBalancer(),
 					host:         r.GetLoadBalancer().GetBalancer().GetDnsName(),
 					port:         l.GetListener().GetPort(),
 					plainHTTP:    protocol != loadbalancer.TCP && !loadbalancer.IsEncrypted(protocol),

@@ -50,6 +50,7 @@ type Survey struct {
 	listenerRules  func() []listenerRule
 	records        func() *records
 	stackResources func() []stackResource
+	standIns       []StandIn
 	// hasAllCallers is false if the request limits the callers.
 	hasAllCallers bool
 }
@@ -73,6 +74,7 @@ func NewSurvey(ctx context.Context, cfg Config, req *adminv1.CheckRequest) *Surv
 	s.listenerRules = sync.OnceValue(s.readListenerRules)
 	s.records = sync.OnceValue(s.readRecords)
 	s.stackResources = sync.OnceValue(s.readStackResources)
+	s.standIns = s.readStandIns(req.GetStandIns())
 	s.APIs = s.readAPIs()
 	s.callers = slices.DeleteFunc(s.readCallers(), func(c *Caller) bool {
 		return len(req.GetClients()) > 0 && !slices.Contains(req.GetClients(), c.id)

@@ -8,6 +8,7 @@ import (
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	hopv1 "github.com/posternhq/postern/proto/postern/hop/v1"
 )
 
 // Trace is the explanation of one request to an API.
@@ -97,6 +98,7 @@ func judgePath(api string, path *adminv1.ConnectionPath) *Path {
 	partial := first((*adminv1.Hop).GetPartial)
 	ignored := first((*adminv1.Hop).GetIgnored)
 	unchecked := first((*adminv1.Hop).GetUnchecked)
+	unknown := first(func(h *adminv1.Hop) bool { return h.GetReason() == hopv1.Reason_REASON_UNKNOWN_VALUE })
 	// An API behind another API's integration is that API's backend, and not the one that the client calls.
 	p.arrives = arrival >= 0 && (backend < 0 || arrival < backend)
 	p.Enters = p.arrives && hops[arrival].GetPasses()
@@ -110,6 +112,8 @@ func judgePath(api string, path *adminv1.ConnectionPath) *Path {
 	switch {
 	case blocked >= 0 && accepted:
 		decide(BackendFails, blocked)
+	case blocked >= 0 && unknown >= 0 && asksForCredentials(hops[blocked], path):
+		decide(Unchecked, unknown)
 	case blocked >= 0 && asksForCredentials(hops[blocked], path):
 		// The same caller may get through with credentials, so "blocked" would promise too much.
 		decide(NeedsCredentials, blocked)

@@ -75,6 +75,9 @@ var correctProjects = map[string]edit{
 	"a rule in front rewrites the host and adds the stage": withHostRewrite(
 		", {Type: url-rewrite, UrlRewriteConfig: {Rewrites: [{Regex: '^/(.*)$', Replace: '/prod/$1'}]}}"),
 
+	"skipped resources only watch or share the network": slices.Concat(withBystanders, withOrigin("pages.example.com")),
+	"made-up values concern other calls and ports":      withUnrelatedPlaceholders,
+
 	"the project is unchanged":    nil,
 	"the VPC has no client":       withoutClient,
 	"the VPC has a VPN gateway":   withVPN,

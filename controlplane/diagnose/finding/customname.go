@@ -57,6 +57,9 @@ func stoppedName(r *review, name access.Name) []problem {
 // method requires a signature, because the signature is checked first.
 func closedDomains(r *review) (found []problem) {
 	for _, name := range r.result.ClosedNames() {
+		if name.Domain.HasPlaceholder() || r.anyVerdict(func(v access.Verdict) bool { return !v.IsJudged() }) {
+			continue
+		}
 		cause := "Nobody can call the stage as " + name.Domain.Name + ", because the policy of that domain name or of the endpoint " +
 			"refuses every request for " + name.Domain.ARN + "."
 		attempts := slices.DeleteFunc(r.result.AttemptsByName(), func(a *access.Attempt) bool { return a.Name.Domain != name.Domain })

@@ -91,12 +91,19 @@ var kinds = []Kind{
 	{
 		Name:               "not-judged",
 		Severity:           doubt,
-		Meaning:            "An edge may serve an older version, or a request could not be followed to its end.",
+		Meaning:            "An edge may serve an older version, or a request meets an unknown value or cannot be followed to its end.",
 		Fix:                "Test this caller with real requests.",
 		inStage:            []stageRule{unjudgedCallers},
 		withoutStage:       formerStages,
 		despiteSilentEdges: true,
 		despiteSpareStage:  true,
+	},
+	{
+		Name:     "not-deployed",
+		Severity: doubt,
+		Meaning:  "A resource that Postern lacks is on the way to an API, or the command after `--` has failed.",
+		Fix:      "Review who can call the API through that resource, and then accept this doubt for its subject.",
+		inStage:  []stageRule{standInsOnTheWay},
 	},
 	{
 		Name:     "unseen-callers",

@@ -19,6 +19,7 @@ var examples = map[string]struct{ trigger, similar string }{
 	"some-connections":     {"the endpoint admits one of the function's subnets", "the project is unchanged"},
 	"broken-domain-name":   {"the only name refuses callers before the authorizer", "an authorizer guards the only domain name"},
 	"not-judged":           {stoppedEdge, "the project is unchanged"},
+	"not-deployed":         {"an accelerator leads to the load balancer", "skipped resources only watch or share the network"},
 	"unseen-callers":       {"the endpoint admits only callers on premises", "the VPC has a VPN gateway"},
 	"no-deployed-caller":   {"the function's role may not invoke the API", "the role may call only some paths"},
 	"one-zone-only":        {"the endpoint admits one zone of an empty VPC", "the VPC has no client"},

@@ -20,7 +20,6 @@ var otherDefects = []manualEntry{
 
 // otherDoubts describes the doubts that are raised outside this package. An entry without a meaning also has a row in kind.go.
 var otherDoubts = []manualEntry{
-	{"not-deployed", "check", "The command after `--` has failed, or has not deployed a resource. Accept this doubt for each subject."},
 	{"propagating", "check", "Changes have not arrived everywhere within `--timeout`, so defects count as doubts."},
 	{"failing-function", "check", "A function's connection was blocked, it timed out, or it failed in a way that real requests may avoid."},
 

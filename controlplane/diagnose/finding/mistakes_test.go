@@ -303,6 +303,12 @@ var plantedMistakes = []mistake{
 	{"a function with narrow egress rules has the URL", slices.Concat(withMigration,
 		edit{"Handler: index.run,", "Handler: index.run, Environment: {Variables: {URL: !Sub '" + defaultHost + "'}},"}),
 		"broken-url", "egress rules"},
+	{"an accelerator leads to the load balancer", slices.Concat(withRuleInFront(somePaths, toEndpoint), withAccelerator),
+		"not-deployed", "World refers to the load balancer"},
+	{"a distribution names the API", withOrigin("!Sub '${Api}.execute-api.us-west-2.amazonaws.com'"), "not-deployed", "orders"},
+	{"a distribution names the domain name", slices.Concat(withWorkingDomain, withOrigin("orders.example.com")),
+		"not-deployed", "the name orders.example.com"},
+	{"a client VPN ends in the VPC", withClientVPN, "not-deployed", "Staff refers to subnet-"},
 	{stoppedEdge, nil, "not-judged", "edge2"},
 }
 

@@ -62,7 +62,7 @@ func (c *check) stopOf(a *access.Attempt, summary string) problem {
 		subject: a.Stage.String(),
 		cause:   strings.TrimSuffix(cause, ".") + ".",
 		command: c.CommandOf(a),
-		hopFix:  fixOfHop(a.Path.Reason),
+		hopFix:  fixOfStop(a),
 	}
 }
 
@@ -71,6 +71,20 @@ func describeClient(c *access.Client) string {
 		return "the internet"
 	}
 	return c.Caller.String()
+}
+
+// fixOfStop says how to let an attempt pass. A caller on the internet has no subnet and no VPC that the user could change.
+func fixOfStop(a *access.Attempt) string {
+	h := a.Path.Reason
+	isBeforeAWS := h.GetKind() == reach.KindRoute && h.GetSubject() == "" || h.GetKind() == hopkind.Name && !isFailedLookup(h)
+	switch {
+	case a.Client.Caller.Kind != access.KindInternet || a.Arrives() || !isBeforeAWS:
+		return fixOfHop(h)
+	case a.Stage.API.IsPrivate:
+		return "Call the API from a VPC with an endpoint for execute-api. The internet needs a name that leads to " +
+			"an internet-facing load balancer in front of such an endpoint."
+	}
+	return "Let a public DNS record lead to the API's domain name."
 }
 
 // fixOfHop says how to let a request pass a hop, which may be nil. It returns "" if there is no advice.

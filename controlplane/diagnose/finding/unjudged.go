@@ -8,6 +8,8 @@ import (
 	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/controlplane/diagnose/internal/distinct"
 	"github.com/posternhq/postern/internal/display/progress"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	hopv1 "github.com/posternhq/postern/proto/postern/hop/v1"
 )
 
 // unjudgedCallers finds the first caller whose results are incomplete.
@@ -24,7 +26,27 @@ func unjudgedCallers(r *review) []problem {
 			}
 		}
 	}
+	// An unknown value can also lie behind the API, or on the way of a name that no caller depends on.
+	for _, a := range slices.Concat(r.result.Attempts(), r.result.AttemptsByName()) {
+		for _, p := range a.Paths {
+			i := slices.IndexFunc(p.GetHops(), func(h *adminv1.Hop) bool { return h.GetReason() == hopv1.Reason_REASON_UNKNOWN_VALUE })
+			if i >= 0 && (p.GetReached() || p.Enters) {
+				cause := fmt.Sprintf("%s from %s could not be judged: %s.", a.Request.Key(), describeClient(a.Client), p.GetHops()[i].GetDetail())
+				return []problem{r.shownBy(a, cause)}
+			}
+		}
+	}
 	return nil
+}
+
+// standInsOnTheWay finds the resources that the cluster lacks, and that refer to a part of the way to the stage.
+func standInsOnTheWay(r *review) (found []problem) {
+	for _, s := range r.result.StandInsOnTheWay() {
+		cause := fmt.Sprintf("%s refers to %s, and Postern cannot model it. On AWS, it may bring in further callers, "+
+			"even from the internet, or stop some.", s.Name, s.Part)
+		found = append(found, problem{subject: s.Subject, cause: cause})
+	}
+	return found
 }
 
 // formerStages finds an API without a stage that a silent edge may still serve.

@@ -1,0 +1,65 @@
+package finding_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/posternhq/postern/internal/aws/placeholder"
+	"github.com/posternhq/postern/internal/projectcheck"
+)
+
+var (
+	withAccelerator = withResources("World: {Type: AWS::GlobalAccelerator::EndpointGroup, Properties: {ListenerArn: other, " +
+		"EndpointGroupRegion: us-west-2, EndpointConfigurations: [{EndpointId: !Ref Front}]}}")
+	withClientVPN = withResources("Staff: {Type: AWS::EC2::ClientVpnTargetNetworkAssociation, " +
+		"Properties: {ClientVpnEndpointId: other, SubnetId: !Ref SubnetA}}")
+	withBystanders = withResources(
+		`Board: {Type: AWS::CloudWatch::Dashboard, Properties: {DashboardBody: !Sub '["${Api}", "${Endpoint}"]'}}`,
+		"Data: {Type: AWS::RDS::DBSubnetGroup, Properties: {DBSubnetGroupDescription: a, SubnetIds: [!Ref SubnetA]}}")
+	withUnrelatedPlaceholders = slices.Concat(signed, withRolePolicy("Allow", "*"), edit{
+		"{Statement: [{Effect: Allow, Action:", "{Statement: [{Effect: Allow, Action: '*', " +
+			"Resource: 'arn:aws:sqs:us-west-2:123456789012:" + placeholder.Mark + "'}, {Effect: Allow, Action:",
+		"CidrIp: 10.1.0.0/16}", "CidrIp: 10.1.0.0/16}, {IpProtocol: tcp, FromPort: 22, ToPort: 22, CidrIp: " + placeholder.CIDR + "}",
+	})
+)
+
+func withOrigin(host string) edit {
+	return withResources("Site: {Type: AWS::CloudFront::Distribution, Properties: {DistributionConfig: {Enabled: true, " +
+		"Origins: [{Id: a, DomainName: " + host + "}], DefaultCacheBehavior: {TargetOriginId: a, ViewerProtocolPolicy: https-only}}}}")
+}
+
+// TestMadeUpValueDecidesNothing uses projects that would pass, or have a defect, if their placeholders were real values.
+func TestMadeUpValueDecidesNothing(t *testing.T) {
+	const secret = "{aws:Referer: " + placeholder.Secret + "}"
+	denyingSecret := withDeny("{StringEquals: " + secret + "}")
+	unknownRange := edit{"CidrIp: 10.1.0.0/16", "CidrIp: " + placeholder.CIDR}
+	c := startCluster(t, 1)
+	for name, e := range map[string]edit{
+		"required secret":   {onlyOwnEndpoint, "{StringEquals: " + secret + "}"},
+		"denied secret":     denyingSecret,
+		"with a signature":  slices.Concat(denyingSecret, signed),
+		"with a token":      slices.Concat(denyingSecret, withAuthorizer("${Backend.Arn}")),
+		"endpoint's policy": withEndpointPolicy(`"*"`, "'arn:aws:execute-api:*:*:"+placeholder.Mark+"/*'"),
+		"domain's policy":   withDomain(placeholder.Mark, accessAssociation),
+		"caller's policy":   slices.Concat(signed, withRolePolicy("Deny", placeholder.Mark)),
+		"invented ID": slices.Concat(withDeny("{StringEquals: {aws:PrincipalOrgID: !Ref Company}}"),
+			withResources("Company: {Type: AWS::Organizations::Organization}")),
+		"range of a group": unknownRange,
+		"port of a group":  {"FromPort: 443, ToPort: 443", fmt.Sprintf("FromPort: %d, ToPort: %[1]d", placeholder.Port)},
+		"network ACL":      withHalfACL(placeholder.CIDR),
+		"DNS record":       withStandby(placeholder.Address),
+		"listener rule": slices.Concat(withoutDefaultName, withRuleInFront(
+			"http-header, HttpHeaderConfig: {HttpHeaderName: X-Origin, Values: ["+placeholder.Secret+"]}", withForbidden)),
+	} {
+		if testing.Short() && name != "denied secret" {
+			continue
+		}
+		t.Run(name, func(t *testing.T) {
+			report := c.check(t, e)
+			if len(report.Open(projectcheck.Fault)) > 0 || !hasFinding(report, "not-judged", "made-up value") || report.IsComplete() {
+				t.Errorf("got the findings %+v, want a doubt about a made-up value, and no defect", report.Findings)
+			}
+		})
+	}
+}
