@@ -69,6 +69,20 @@ func (d *draft) put(key state.Key, value proto.Message) error {
 	return d.apply(&statev1.Txn{Puts: []*statev1.Record{state.NewRecord(key, value)}})
 }
 
+// attempt undoes the changes of a step that fails.
+func (d *draft) attempt(step func() error) error {
+	view, kept := d.view, len(d.changed)
+	err := step()
+	if err != nil {
+		for _, key := range d.changed[kept:] {
+			delete(d.isChanged, key)
+		}
+		d.view = view
+		d.changed = d.changed[:kept]
+	}
+	return err
+}
+
 // edit changes a record in a way that no operation offers.
 func (d *draft) edit(key state.Key, change func(*statev1.Record)) error {
 	before := d.view.Get(key)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/service"
+	"github.com/posternhq/postern/internal/aws/placeholder"
 	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/pattern"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
@@ -24,7 +25,7 @@ type endpoint struct {
 	PrivateDnsEnabled                             *bool
 	SubnetIds, RouteTableIds, NetworkInterfaceIds []string
 	Groups                                        []struct{ GroupId string }
-	DnsEntries                                    []struct{ DnsName string }
+	DnsEntries                                    []struct{ DnsName, HostedZoneId string }
 	Tags                                          []*ec2v1.Tag
 }
 
@@ -47,6 +48,14 @@ func (d *endpoint) create(l *loader, it *item) error {
 	if !slices.Contains([]string{"", "available", "pending"}, strings.ToLower(d.State)) {
 		return skip("its state is %s", d.State)
 	}
+	err := d.createAvailable(l, it)
+	if err != nil && d.servesAPIs() && (l.byID[vpcs][d.VpcId] != nil || l.present[d.VpcId] != Place{}) {
+		l.response.OmittedEndpoints = append(l.response.OmittedEndpoints, it.id)
+	}
+	return err
+}
+
+func (d *endpoint) createAvailable(l *loader, it *item) error {
 	owner, err := l.enterVPC(it, d.VpcId)
 	if err != nil {
 		return err
@@ -73,14 +82,29 @@ func (d *endpoint) create(l *loader, it *item) error {
 	default:
 		return skip("Postern has no endpoints of the type %s", d.VpcEndpointType)
 	}
-	if _, err := l.ec2.CreateVpcEndpoint(l.as(it.place, given), req); err != nil {
-		if d.servesAPIs() {
-			l.response.OmittedEndpoints = append(l.response.OmittedEndpoints, it.id)
-		}
+	_, err = l.ec2.CreateVpcEndpoint(l.as(it.place, given), req)
+	if err != nil && it.isExported() && !d.servesAPIs() && apierr.FromGRPC(err).Code == "InvalidPolicyDocument" {
+		l.remark(it, "was loaded without its policy: %s", messageOf(err))
+		req.PolicyDocument = new(unknownPolicy)
+		_, err = l.ec2.CreateVpcEndpoint(l.as(it.place, given), req)
+	}
+	if err != nil {
 		return err
 	}
-	return l.finish(it, it.id, d.Tags, nil)
+	return l.finish(it, it.id, d.Tags, func(r *statev1.Record) {
+		for _, entry := range d.DnsEntries {
+			if suffixInName().MatchString(entry.DnsName) && entry.HostedZoneId != "" {
+				// See dnschange.StatedEndpointZone.
+				r.GetVpcEndpoint().Endpoint.DnsEntrys = []*ec2v1.DnsEntry{{DnsName: &entry.DnsName, HostedZoneId: &entry.HostedZoneId}}
+				return
+			}
+		}
+	})
 }
+
+// unknownPolicy allows every request, by a condition that makes traces treat the policy as unknown.
+const unknownPolicy = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"*","Resource":"*",` +
+	`"Condition":{"StringNotEquals":{"aws:UserAgent":"` + placeholder.Mark + `"}}}]}`
 
 var suffixInName = pattern.Lazy(`^vpce-[0-9a-f]+-([0-9a-z]{8})\.`)
 
@@ -103,13 +127,22 @@ func (d *endpoint) addInterfaces(l *loader, it *item, req *ec2v1.CreateVpcEndpoi
 	}
 	for _, group := range d.Groups {
 		if l.view.Get(it.place.key(statev1.Type_TYPE_SECURITY_GROUP, d.VpcId+"/"+group.GroupId)) == nil {
-			return d.lacks(it, securityGroups, group.GroupId)
+			if !it.isExported() && l.whyCut(securityGroups, it) == "" {
+				return d.lacks(it, securityGroups, group.GroupId)
+			}
+			l.remark(it, "has unknown rules: %s", messageOf(d.lacks(it, securityGroups, group.GroupId)))
+			if err := l.addUnknownGroup(it.place, d.VpcId, group.GroupId); err != nil {
+				return err
+			}
 		}
 		req.SecurityGroupIds = append(req.SecurityGroupIds, group.GroupId)
 	}
 	undescribed := slices.DeleteFunc(slices.Clone(d.NetworkInterfaceIds), func(id string) bool { return l.byID[interfaces][id] != nil })
 	for _, subnetID := range d.SubnetIds {
 		if !l.hasSubnet(it.place, d.VpcId, subnetID) {
+			if reason := l.whyCut(subnets, it); reason != "" {
+				return skip("%s", reason)
+			}
 			return d.lacks(it, subnets, subnetID)
 		}
 		id, address := d.interfaceIn(l, subnetID)
@@ -134,8 +167,8 @@ func (d *endpoint) interfaceIn(l *loader, subnetID string) (id, address string) 
 	return "", ""
 }
 
-// lacks returns the error for a part of an endpoint that no file describes. For an endpoint of APIs, the error ends the
-// load, because every verdict about its VPC would be wrong without the endpoint.
+// lacks returns the error for a part of an endpoint that no file describes. For a hand-written endpoint of APIs, the
+// error ends the load, because every verdict about its VPC would be wrong without the endpoint.
 func (d *endpoint) lacks(it *item, k *kind, id string) error {
 	text := fmt.Sprintf("no file describes its %s %s", k.noun, wording.Word(id))
 	if !d.servesAPIs() {

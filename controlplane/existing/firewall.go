@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/model/reach"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -30,6 +31,11 @@ func (d *securityGroup) create(l *loader, it *item) error {
 		// A name must not begin with "sg-".
 		name := cmp.Or(d.GroupName, "existing-"+it.id)
 		req := &ec2v1.CreateSecurityGroupRequest{VpcId: &d.VpcId, GroupName: &name, GroupDescription: new(cmp.Or(d.Description, name))}
+		if it.isExported() {
+			// The real name and description are stored below, without validation.
+			req.GroupName = new("existing-" + it.id)
+			req.GroupDescription = req.GroupName
+		}
 		_, err = l.ec2.CreateSecurityGroup(l.as(it.place, ids{"sg": {it.id}}), req)
 	}
 	if err != nil {
@@ -37,6 +43,8 @@ func (d *securityGroup) create(l *loader, it *item) error {
 	}
 	return l.finish(it, d.VpcId+"/"+it.id, d.Tags, func(r *statev1.Record) {
 		group := r.GetSecurityGroup()
+		group.Group.GroupName = cmp.Or(nonEmpty(d.GroupName), group.Group.GroupName)
+		group.Group.GroupDescription = cmp.Or(nonEmpty(d.Description), group.Group.GroupDescription)
 		group.Rules = slices.DeleteFunc(group.Rules, func(rule *ec2v1.SecurityGroupRule) bool {
 			return rule.GetIsEgress() && d.IpPermissionsEgress != nil || !rule.GetIsEgress() && d.IpPermissions != nil
 		})
@@ -49,19 +57,67 @@ func (d *securityGroup) link(l *loader, it *item) error {
 			list.PrefixListId = new(l.prefixListID(it.place, list.GetPrefixListId()))
 		}
 	}
-	if len(d.IpPermissions) > 0 {
-		req := &ec2v1.AuthorizeSecurityGroupIngressRequest{GroupId: &it.id, IpPermissions: d.IpPermissions}
-		if _, err := l.ec2.AuthorizeSecurityGroupIngress(l.as(it.place, nil), req); err != nil {
-			return err
-		}
+	if err := d.addRules(l, it, false, d.IpPermissions); err != nil {
+		return err
 	}
-	if len(d.IpPermissionsEgress) > 0 {
-		req := &ec2v1.AuthorizeSecurityGroupEgressRequest{GroupId: &it.id, IpPermissions: d.IpPermissionsEgress}
-		if _, err := l.ec2.AuthorizeSecurityGroupEgress(l.as(it.place, nil), req); err != nil {
+	return d.addRules(l, it, true, d.IpPermissionsEgress)
+}
+
+func (d *securityGroup) addRules(l *loader, it *item, egress bool, all []*ec2v1.IpPermission) error {
+	if len(all) == 0 {
+		return nil
+	}
+	if err := l.authorize(it, egress, all...); err == nil || !it.isExported() {
+		return err
+	}
+	for _, rule := range singleRules(all) {
+		err := l.authorize(it, egress, rule)
+		if err == nil || apierr.FromGRPC(err).Code == "InvalidPermission.Duplicate" {
+			continue
+		}
+		l.remark(it, "was loaded without a rule: %s", messageOf(err))
+		if len(rule.GetIpv6Ranges()) > 0 || !slices.Contains([]string{"-1", "6", "tcp"}, rule.GetIpProtocol()) {
+			// Connections use TCP over IPv4.
+			continue
+		}
+		if err := l.addUnknownRule(it.place, d.VpcId, it.id, egress, "a rule of "+it.id+" could not be loaded"); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// singleRules returns one permission for each source, without its description.
+func singleRules(all []*ec2v1.IpPermission) (rules []*ec2v1.IpPermission) {
+	for _, p := range all {
+		add := func() *ec2v1.IpPermission {
+			rules = append(rules, &ec2v1.IpPermission{IpProtocol: p.IpProtocol, FromPort: p.FromPort, ToPort: p.ToPort})
+			return rules[len(rules)-1]
+		}
+		for _, r := range p.GetIpRanges() {
+			add().IpRanges = []*ec2v1.IpRange{{CidrIp: r.CidrIp}}
+		}
+		for _, r := range p.GetIpv6Ranges() {
+			add().Ipv6Ranges = []*ec2v1.Ipv6Range{{CidrIpv6: r.CidrIpv6}}
+		}
+		for _, list := range p.GetPrefixListIds() {
+			add().PrefixListIds = []*ec2v1.PrefixListId{{PrefixListId: list.PrefixListId}}
+		}
+		for _, pair := range p.GetUserIdGroupPairs() {
+			add().UserIdGroupPairs = []*ec2v1.UserIdGroupPair{{GroupId: pair.GroupId, UserId: pair.UserId}}
+		}
+	}
+	return rules
+}
+
+func (l *loader) authorize(group *item, egress bool, rules ...*ec2v1.IpPermission) (err error) {
+	ctx := l.as(group.place, nil)
+	if egress {
+		_, err = l.ec2.AuthorizeSecurityGroupEgress(ctx, &ec2v1.AuthorizeSecurityGroupEgressRequest{GroupId: &group.id, IpPermissions: rules})
+	} else {
+		_, err = l.ec2.AuthorizeSecurityGroupIngress(ctx, &ec2v1.AuthorizeSecurityGroupIngressRequest{GroupId: &group.id, IpPermissions: rules})
+	}
+	return err
 }
 
 type networkACL struct {
@@ -105,7 +161,7 @@ func (d *networkACL) link(l *loader, it *item) error {
 		if isFinalEntry(e) {
 			continue
 		}
-		if _, err := l.ec2.CreateNetworkAclEntry(l.as(it.place, nil), entryRequest(it.id, e)); err != nil {
+		if err := l.tolerate(it, d.addEntry(l, it, e)); err != nil {
 			return err
 		}
 	}
@@ -121,6 +177,19 @@ func (d *networkACL) link(l *loader, it *item) error {
 		}
 	}
 	return nil
+}
+
+func (d *networkACL) addEntry(l *loader, it *item, e *ec2v1.NetworkAclEntry) error {
+	_, err := l.ec2.CreateNetworkAclEntry(l.as(it.place, nil), entryRequest(it.id, e))
+	_, notNumeric := strconv.Atoi(e.GetProtocol())
+	isClear := notNumeric == nil && e.RuleNumber != nil && isRange(e.GetCidrBlock()+e.GetIpv6CidrBlock()) &&
+		(e.GetRuleAction() == "allow" || e.GetRuleAction() == "deny") && (e.GetProtocol() != "6" || e.PortRange != nil)
+	if err == nil || !it.isExported() || !isClear {
+		return err
+	}
+	return l.edit(it.place.key(statev1.Type_TYPE_NETWORK_ACL, d.VpcId+"/"+it.id), func(r *statev1.Record) {
+		r.GetNetworkAcl().Entrys = append(r.GetNetworkAcl().Entrys, e)
+	})
 }
 
 // aclAssociation returns the ID of a subnet's current association with a network ACL.

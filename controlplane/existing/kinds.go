@@ -11,6 +11,8 @@ type kind struct {
 	// idMembers lists the members that can identify a resource. The first one that is present applies. Without any, a
 	// file is one resource.
 	idMembers []string
+	// printed lists members that AWS always prints, and that a hand-written description has no need for.
+	printed []string
 	// ec2 is set for the resources of EC2.
 	ec2 *ec2kind.Kind
 	// blank returns the value into which a resource is decoded.
@@ -70,6 +72,7 @@ var kinds = []*kind{
 var (
 	vpcs = &kind{
 		noun: "VPC", ec2: ec2kind.VPC, blank: blank[vpc], isNetwork: true,
+		printed: []string{"State"},
 		sources: []source{{key: "Vpcs"}}, idMembers: []string{"VpcId"},
 		exports: inVPC("vpcs", byVPC),
 	}
@@ -84,36 +87,43 @@ var (
 	}
 	subnets = &kind{
 		noun: "subnet", ec2: ec2kind.Subnet, blank: blank[subnet], isNetwork: true,
+		printed: []string{"State"},
 		sources: []source{{key: "Subnets"}}, idMembers: []string{"SubnetId"},
 		exports: inVPC("subnets", byVPC),
 	}
 	internetGateways = &kind{
 		noun: "internet gateway", ec2: ec2kind.InternetGateway, blank: blank[internetGateway], isNetwork: true,
+		printed: []string{"OwnerId", "Tags"},
 		sources: []source{{key: "InternetGateways"}}, idMembers: []string{"InternetGatewayId"},
 		exports: inVPC("internet-gateways", "--filters Name=attachment.vpc-id"),
 	}
 	natGateways = &kind{
 		noun: "NAT gateway", ec2: ec2kind.NATGateway, blank: blank[natGateway], isNetwork: true,
+		printed: []string{"State"},
 		sources: []source{{key: "NatGateways"}}, idMembers: []string{"NatGatewayId"},
 		exports: inVPC("nat-gateways", "--filter Name=vpc-id"),
 	}
 	peerings = &kind{
 		noun: "peering connection", ec2: ec2kind.VPCPeeringConnection, blank: blank[peering], isNetwork: true,
+		printed: []string{"Status"},
 		sources: []source{{key: "VpcPeeringConnections"}}, idMembers: []string{"VpcPeeringConnectionId"},
 		exports: []export{{file: "peering-connections", all: "ec2 describe-vpc-peering-connections"}},
 	}
 	routeTables = &kind{
 		noun: "route table", ec2: ec2kind.RouteTable, blank: blank[routeTable], isNetwork: true,
+		printed: []string{"PropagatingVgws"},
 		sources: []source{{key: "RouteTables"}}, idMembers: []string{"RouteTableId"},
 		exports: inVPC("route-tables", byVPC),
 	}
 	networkACLs = &kind{
 		noun: "network ACL", ec2: ec2kind.NetworkACL, blank: blank[networkACL], isNetwork: true,
+		printed: []string{"IsDefault", "Associations", "Entries"},
 		sources: []source{{key: "NetworkAcls"}}, idMembers: []string{"NetworkAclId"},
 		exports: inVPC("network-acls", byVPC),
 	}
 	securityGroups = &kind{
 		noun: "security group", ec2: ec2kind.SecurityGroup, blank: blank[securityGroup], isNetwork: true,
+		printed: []string{"OwnerId", "Description", "IpPermissionsEgress"},
 		sources: []source{{key: "SecurityGroups"}}, idMembers: []string{"GroupId"},
 		exports: inVPC("security-groups", byVPC),
 	}
@@ -128,11 +138,13 @@ var (
 	}
 	endpoints = &kind{
 		noun: "VPC endpoint", ec2: ec2kind.VPCEndpoint, blank: blank[endpoint], isNetwork: true,
+		printed: []string{"State"},
 		sources: []source{{key: "VpcEndpoints"}}, idMembers: []string{"VpcEndpointId"},
 		exports: inVPC("vpc-endpoints", byVPC),
 	}
 	hostedZones = &kind{
 		noun: "hosted zone", blank: blank[hostedZone], isGlobal: true,
+		printed: []string{"CallerReference"},
 		sources: []source{{key: "HostedZones"}, {key: "HostedZone", sibling: "VPCs"}}, idMembers: []string{"Id"},
 		exports: []export{
 			{"zone", "route53 list-hosted-zones", "route53 get-hosted-zone --id {id}"},
@@ -149,6 +161,7 @@ var (
 	}
 	certificates = &kind{
 		noun: "certificate", blank: blank[certificate],
+		printed: []string{"Status"},
 		sources: []source{{key: "CertificateSummaryList"}, {key: "Certificate"}}, idMembers: []string{"CertificateArn"},
 		exports: []export{{"certificate", "acm list-certificates", "acm describe-certificate --certificate-arn {id}"}},
 	}
@@ -169,6 +182,7 @@ var (
 	}
 	layers = &kind{
 		noun: "layer version", blank: blank[layer],
+		printed: []string{"CreatedDate"},
 		sources: []source{
 			{key: "LayerVersions"}, {key: "Layers", inner: "LatestMatchingVersion"}, {key: "LayerVersionArn", isWhole: true},
 		},
@@ -177,6 +191,7 @@ var (
 	}
 	parameters = &kind{
 		noun: "SSM parameter", blank: blank[parameter],
+		printed: []string{"Version"},
 		sources: []source{{key: "Parameters"}, {key: "Parameter"}}, idMembers: []string{"Name"},
 		exports: []export{{file: "parameter", one: "ssm get-parameter --name {id}"}},
 	}

@@ -73,7 +73,7 @@ func Load(ctx context.Context, cfg Config, req *adminv1.LoadExistingRequest) (*a
 	}
 	caller := service.CallerOf(ctx)
 	fallback := Place{req.GetDefaultAccount(), req.GetDefaultRegion()}.or(all.trustedPlace())
-	all.locate(fallback.or(Place{caller.Account, caller.Region}))
+	all.locate(fallback.or(Place{caller.Account, caller.Region}), req.GetDefaultAccount())
 	all.merge()
 	base, err := service.ReadView(ctx, cfg.Config)
 	if err != nil {
@@ -136,11 +136,31 @@ func (l *loader) run() error {
 	for _, k := range kinds {
 		for _, it := range l.items[k] {
 			if d, ok := it.decoded.(linker); ok && l.created[it] {
-				if err := d.link(l, it); err != nil {
+				if err := l.tolerate(it, d.link(l, it)); err != nil {
 					return refusal(it, err)
 				}
 			}
 		}
+	}
+	for _, it := range l.items[vpcs] {
+		if l.created[it] {
+			if err := l.markMissingParts(it); err != nil {
+				return err
+			}
+		}
+	}
+	return l.ctx.Err()
+}
+
+// tolerate turns the refusal of a part of an exported resource into a note. If the resource is an ACL or a route table, it
+// then decides no hop.
+func (l *loader) tolerate(it *item, err error) error {
+	if err == nil || !it.isExported() {
+		return err
+	}
+	l.remark(it, "was loaded only in part: %s", messageOf(err))
+	if it.kind == networkACLs || it.kind == routeTables {
+		return l.markIncomplete(it, "a part of "+it.id+" could not be loaded")
 	}
 	return nil
 }
@@ -155,7 +175,7 @@ func (l *loader) create(it *item) error {
 		return nil
 	}
 	if d, ok := it.decoded.(creator); ok {
-		if err := d.create(l, it); err != nil {
+		if err := l.attempt(func() error { return d.create(l, it) }); err != nil {
 			return err
 		}
 	}
@@ -216,7 +236,7 @@ func (l *loader) judge(it *item, err error) error {
 		return l.ctx.Err()
 	case err == nil || errors.Is(err, errOmitted):
 		return nil
-	case isUnavailable(err) || it.kind.isLenient:
+	case isUnavailable(err) || it.kind.isLenient || it.isExported():
 		l.remark(it, "was not loaded: %s", messageOf(err))
 		return nil
 	}

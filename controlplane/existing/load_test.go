@@ -81,7 +81,7 @@ func TestClientsSeeOtherKinds(t *testing.T) {
 	zones := route53v1.NewRoute53Client(l.conn)
 	wantParts(t, shown(zones.GetHostedZone(ctx, &route53v1.GetHostedZoneRequest{Id: "ZPRIVATE"})), "vpc-0000000a", "vpc-0000000b")
 	wantParts(t, shown(zones.ListResourceRecordSets(ctx, &route53v1.ListResourceRecordSetsRequest{Id: "ZPRIVATE"})),
-		"10.50.0.8", "vpce-0000000a-0h4w5u94", "052.example.com")
+		"10.50.0.8", "vpce-0000000a-0h4w5u94", "052.example.com", "Z3AQBSTGFYJSTF")
 	wantParts(t, shown(acmv1.NewACMClient(l.conn).ListCertificates(ctx, &acmv1.ListCertificatesRequest{})),
 		"certificate/11111111-2222-3333-4444-555555555555", "*.example.com")
 	roles := iamv1.NewIAMClient(l.conn)
@@ -99,7 +99,7 @@ func TestClientsSeeOtherKinds(t *testing.T) {
 	wantParts(t, shown(ssmv1.NewSSMClient(l.conn).GetParameters(ctx, &ssmv1.GetParametersRequest{Names: names, WithDecryption: new(true)})),
 		"vpc-0000000a", "postern-placeholder-for-a-secret", `"invalidParameters":["/cdk-bootstrap/hnb659fds/version"]`)
 
-	want := []string{"cannot load these kinds: TransitGateways in", "type GatewayLoadBalancer", "www.example.com. A", "role listed is assumed"}
+	want := []string{"cannot load these kinds: TransitGateways in", "type GatewayLoadBalancer", "role listed is assumed"}
 	wantParts(t, strings.Join(notes, "\n"), want...)
 	if len(notes) != len(want) {
 		t.Errorf("got these notes, want %d:\n%s", len(want), strings.Join(notes, "\n"))

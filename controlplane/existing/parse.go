@@ -35,18 +35,21 @@ func (it *item) String() string {
 	return fmt.Sprintf("%s:%d: %s %s", wording.Quoted(it.file), it.value.Line, it.kind.noun, wording.Word(it.id))
 }
 
+// isExported reports whether AWS has printed the description, which is then a fact even if Postern's services refuse it.
+func (it *item) isExported() bool {
+	return len(it.kind.printed) > 0 && !slices.ContainsFunc(it.kind.printed, func(name string) bool { return member(it.value, name) == nil })
+}
+
 // inventory holds the contents of all files.
 type inventory struct {
 	items map[*kind][]*item
 	notes []string
 	// unsupported lists the kinds that cannot be loaded, each with its file.
 	unsupported []string
-}
-
-// Check returns the first error in the form of the files. It needs no cluster, and does not validate the resources.
-func Check(files []*adminv1.ExistingFile) error {
-	_, err := parse(files)
-	return err
+	// pages holds all lists, and cut holds those whose last page is missing.
+	pages, cut []page
+	// misspelled holds the lists that were not read because of their key.
+	misspelled []Gap
 }
 
 func parse(files []*adminv1.ExistingFile) (*inventory, error) {
@@ -64,6 +67,7 @@ func parse(files []*adminv1.ExistingFile) (*inventory, error) {
 			return nil, fmt.Errorf("%s:%w", wording.Quoted(file.GetName()), err)
 		}
 	}
+	all.findCutLists()
 	if len(all.unsupported) > 0 {
 		all.notes = append(all.notes, "Postern cannot load these kinds: "+strings.Join(all.unsupported, ", ")+".")
 	}
@@ -84,9 +88,6 @@ func (all *inventory) addFile(name string, content []byte) error {
 	case root == nil || root.Kind != document.Map:
 		return root.Errorf(`expected an object such as {"Vpcs": [...]}: run the AWS CLI with --output json and without --query`)
 	}
-	if token := textOf(root, "NextToken", "NextMarker", "NextRecordName", "Marker"); token != "" {
-		all.notes = append(all.notes, wording.Quoted(name)+" is only one page of a list. Export it without --max-items and --no-paginate.")
-	}
 	used := slices.Clone(envelopeKeys)
 	for _, k := range kinds {
 		for _, s := range k.sources {
@@ -96,6 +97,7 @@ func (all *inventory) addFile(name string, content []byte) error {
 			if err := all.addSource(name, root, k, s); err != nil {
 				return err
 			}
+			all.pages = append(all.pages, page{k, name, s.key, root})
 			used = append(used, s.key, s.sibling)
 			if s.isWhole && root.Get(s.key).Kind != document.List {
 				// The other members are those of this resource.
@@ -113,6 +115,9 @@ func (all *inventory) addUnsupported(name string, root *document.Value, used []s
 		hasCollection = hasCollection || field.Value.Kind == document.List || field.Value.Kind == document.Map
 		if !slices.Contains(used, field.Key) && len(field.Value.Items)+len(field.Value.Fields) > 0 {
 			all.unsupported = append(all.unsupported, wording.Word(field.Key)+" in "+wording.Quoted(name))
+			if key := decisiveKey(field.Key); key != "" {
+				all.misspelled = append(all.misspelled, Gap{name, "has the key " + field.Key + " in place of " + key})
+			}
 		}
 	}
 	if !hasCollection && len(root.Fields) > 0 {

@@ -74,8 +74,14 @@ func vpcOf(v *document.Value) string {
 //
 // Everything in a VPC shares the VPC's place, which any of those resources can show. Otherwise the place that is most
 // frequent in the file's directory applies, then the one that is most frequent in all files, and finally fallback.
-func (all *inventory) locate(fallback Place) {
+func (all *inventory) locate(fallback Place, profile string) {
 	ofVPC := all.statedPlacesOfVPCs()
+	for _, it := range all.items[vpcs] {
+		if account := all.participant(it, profile); account != "" {
+			ofVPC[it.id] = Place{account, ofVPC[it.id].Region}
+			all.notes = appendNew(all.notes, it.id+" is shared with account "+account+", and only that account sees it here.")
+		}
+	}
 	overall := newCensus()
 	ofDirectory := map[string]*census{}
 	for _, k := range kinds {

@@ -48,11 +48,15 @@ func (d *routeTable) link(l *loader, it *item) error {
 		req := &ec2v1.AssociateRouteTableRequest{RouteTableId: &it.id, SubnetId: a.SubnetId, GatewayId: a.GatewayId}
 		// A subnet or a gateway that is not loaded needs no table.
 		if _, err := l.ec2.AssociateRouteTable(ctx, req); err != nil && !isUnavailable(err) {
-			return err
+			if err := l.tolerate(it, err); err != nil {
+				return err
+			}
 		}
 	}
+	// Static routes come first, because they win against propagated ones.
+	slices.SortStableFunc(d.Routes, func(a, b *ec2v1.Route) int { return strings.Compare(a.GetOrigin(), b.GetOrigin()) })
 	for _, r := range d.Routes {
-		if err := d.addRoute(l, it, r); err != nil {
+		if err := l.tolerate(it, d.addRoute(l, it, r)); err != nil {
 			return err
 		}
 	}
@@ -70,12 +74,14 @@ func (d *routeTable) addRoute(l *loader, it *item, r *ec2v1.Route) error {
 	}
 	_, err := l.ec2.CreateRoute(l.as(it.place, nil), routeRequest(it.id, r))
 	isDuplicate := err != nil && apierr.FromGRPC(err).Code == "RouteAlreadyExists"
+	hasDestination := isRange(r.GetDestinationCidrBlock()+r.GetDestinationIpv6CidrBlock()) || r.DestinationPrefixListId != nil
+	isFact := hasDestination && (r.State != nil || r.Origin != nil)
 	switch {
 	case isDuplicate && r.GetOrigin() == "EnableVgwRoutePropagation":
 		// The static route wins.
 		return nil
-	case isDuplicate && r.GetOrigin() == "CreateRouteTable", isUnavailable(err):
-		// The route diverts local traffic to an appliance, or has a target that is not loaded.
+	case err != nil && isFact, isUnavailable(err):
+		// No request can create the route, or its target is not loaded.
 		return l.edit(it.place.key(statev1.Type_TYPE_ROUTE_TABLE, d.VpcId+"/"+it.id), func(table *statev1.Record) {
 			r.TargetUnknown = new(r.GetState() != "blackhole")
 			r.Origin = cmp.Or(r.Origin, new("CreateRoute"))

@@ -48,7 +48,13 @@ func (d *vpc) create(l *loader, it *item) error {
 	for _, a := range secondary {
 		ctx := l.as(it.place, ids{"vpc-cidr-assoc": {a.GetAssociationId()}})
 		req := &ec2v1.AssociateVpcCidrBlockRequest{VpcId: &it.id, CidrBlock: a.CidrBlock}
-		if _, err := l.ec2.AssociateVpcCidrBlock(ctx, req); err != nil {
+		_, err := l.ec2.AssociateVpcCidrBlock(ctx, req)
+		if err != nil && it.isExported() && isRange(a.GetCidrBlock()) {
+			err = l.edit(it.place.key(statev1.Type_TYPE_VPC, it.id), func(r *statev1.Record) {
+				r.GetVpc().Vpc.CidrBlockAssociations = append(r.GetVpc().Vpc.CidrBlockAssociations, a)
+			})
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -61,6 +67,7 @@ func (d *vpc) create(l *loader, it *item) error {
 	}
 	return l.finish(it, it.id, d.Tags, func(r *statev1.Record) {
 		r.GetVpc().Vpc.Ipv6CidrBlockAssociations = ranges6
+		r.GetVpc().Vpc.OwnerId = new(statedPlace(it.value).or(it.place).Account)
 		// Only describe-vpc-attribute shows the attribute. If it were assumed to be off, private DNS would fail falsely.
 		r.GetVpc().EnableDnsHostnames = true
 	})
@@ -75,6 +82,11 @@ func (d *vpc) makeDefault(l *loader, it *item) error {
 		return err
 	}
 	return l.apply(txn)
+}
+
+func isRange(cidr string) bool {
+	_, err := netip.ParsePrefix(cidr)
+	return err == nil
 }
 
 func isAssociated(s *ec2v1.CidrBlockState) bool {
@@ -143,8 +155,9 @@ func (l *loader) finish(it *item, recordID string, tags []*ec2v1.Tag, change fun
 	if len(tags) == 0 && change == nil {
 		return nil
 	}
-	tags, err := ec2.ExistingTags(tags)
-	if err != nil {
+	if valid, err := ec2.ExistingTags(tags); err == nil {
+		tags = valid
+	} else if !it.isExported() {
 		return err
 	}
 	return l.edit(it.place.key(it.kind.ec2.Record, recordID), func(r *statev1.Record) {
@@ -232,7 +245,7 @@ func (d *subnet) create(l *loader, it *item) error {
 	if d.AvailabilityZone == "" {
 		req.AvailabilityZoneId = nonEmpty(d.AvailabilityZoneId)
 	}
-	if len(ranges6) > 0 {
+	if len(ranges6) > 0 && (d.Ipv6Native || !it.isExported()) {
 		req.Ipv6CidrBlock = ranges6[0].Ipv6CidrBlock
 		given["subnet-cidr-assoc"] = []string{ranges6[0].GetAssociationId()}
 	}
@@ -247,6 +260,10 @@ func (d *subnet) create(l *loader, it *item) error {
 		s := r.GetSubnet()
 		// AWS maps the names of zones to their IDs differently for each account.
 		s.AvailabilityZoneId = cmp.Or(nonEmpty(d.AvailabilityZoneId), s.AvailabilityZoneId)
+		s.OwnerId = owner.GetVpc().OwnerId
+		if req.Ipv6CidrBlock == nil {
+			s.Ipv6CidrBlockAssociations = ranges6
+		}
 		s.DefaultForAz = &d.DefaultForAz
 		s.MapPublicIpOnLaunch = &d.MapPublicIpOnLaunch
 		s.AssignIpv6AddressOnCreation = &d.AssignIpv6AddressOnCreation

@@ -9,6 +9,7 @@ import (
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/aws/placeholder"
 	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/pattern"
 	route53v1 "github.com/posternhq/postern/proto/postern/route53/v1"
@@ -59,7 +60,7 @@ func (d *hostedZone) link(l *loader, it *item) error {
 		}
 	}
 	for _, v := range d.VPCs {
-		if err := l.associate(it, v.GetVpcId()); err != nil {
+		if err := l.tolerate(it, l.associate(it, v.GetVpcId())); err != nil {
 			return err
 		}
 	}
@@ -185,6 +186,9 @@ func (d *recordList) link(l *loader, it *item) error {
 		switch {
 		case set.Type == "SOA" || set.Type == "NS" && canonical(set.Name) == canonical(zone.decoded.(*hostedZone).Name):
 			// The zone has Postern's name servers.
+		case l.isUnloadedEndpoint(set.AliasTarget.GetDnsName()):
+			l.remark(it, "has the record %s, whose endpoint is not loaded", wording.Quoted(set.Name+" "+set.Type))
+			l.writeUnknownRecord(zone, set)
 		case set.AliasTarget != nil:
 			aliases = append(aliases, set)
 		default:
@@ -201,12 +205,42 @@ func (d *recordList) link(l *loader, it *item) error {
 		}
 	}
 	// An alias can point to an alias that comes later in the file.
+	for before := 0; before != len(refused); {
+		before = len(refused)
+		refused = slices.DeleteFunc(refused, func(set recordSet) bool { return l.writeRecords(zone, set) == nil })
+	}
 	for _, set := range refused {
 		if err := l.writeRecords(zone, set); err != nil {
 			l.remark(it, "was loaded without the record %s: %s", wording.Quoted(set.Name+" "+set.Type), messageOf(err))
+			l.writeUnknownRecord(zone, set)
 		}
 	}
+	if slices.ContainsFunc(l.cut, func(p page) bool { return p.kind == recordSets && p.file == it.file }) {
+		l.writeUnknownRecord(zone, recordSet{Name: "*." + zone.decoded.(*hostedZone).Name, Type: "A"})
+	}
 	return nil
+}
+
+func (l *loader) isUnloadedEndpoint(host string) bool {
+	id := endpointInName().FindString(host)
+	return id != "" && l.view.Find(statev1.Type_TYPE_VPC_ENDPOINT, "", id) == nil
+}
+
+var endpointInName = pattern.Lazy(`^vpce-[0-9a-f]{8,}`)
+
+// writeUnknownRecord writes a placeholder for a record that gives a name its address, so that a trace treats the name as
+// unknown instead of absent.
+func (l *loader) writeUnknownRecord(zone *item, like recordSet) {
+	value := map[string]string{"A": placeholder.Address, "CNAME": placeholder.Mark + ".invalid"}[like.Type]
+	if value == "" {
+		return
+	}
+	like.AliasTarget = nil
+	like.ResourceRecords = []*route53v1.ResourceRecord{{Value: &value}}
+	if l.writeRecords(zone, like) != nil {
+		// Without the routing policy, this fails only if the name is invalid or has other records.
+		_ = l.writeRecords(zone, recordSet{Name: like.Name, Type: like.Type, ResourceRecords: like.ResourceRecords})
+	}
 }
 
 func (l *loader) writeRecords(zone *item, sets ...recordSet) error {

@@ -37,13 +37,21 @@ func (a *account) load(ctx context.Context, g *cli.Globals, api string) (err err
 	return err
 }
 
-// omissions returns the endpoints without which a stage could falsely seem unreachable.
+// omissions returns the endpoints and the parts of files without which a verdict could be wrong.
 func (a *account) omissions() (all []projectcheck.Omission) {
 	for _, id := range a.loaded.GetOmittedEndpoints() {
 		all = append(all, projectcheck.Omission{
 			Subject: id,
 			Cause:   "The existing VPC endpoint " + id + " could not be loaded, as a note before the deployment explains.",
 			Fix:     "If your APIs are not called through this endpoint, remove it from the files of --existing.",
+			Effect:  projectcheck.Interrupts,
+		})
+	}
+	for _, gap := range a.ExistingGaps() {
+		all = append(all, projectcheck.Omission{
+			Subject: gap.File,
+			Cause:   "This file of --existing " + gap.Cause + ", so a part of the network is unknown.",
+			Fix:     "Export it to a *.json file with --output json, and without --max-items, --no-paginate and --query.",
 			Effect:  projectcheck.Interrupts,
 		})
 	}

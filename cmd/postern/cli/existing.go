@@ -23,13 +23,17 @@ type ExistingFlags struct {
 	Existing []string `sep:"none" help:"Load what your account already has, such as VPCs, hosted zones and roles, with their IDs. PATH is a file, or a directory of *.json files, with the output of AWS CLI commands such as aws ec2 describe-vpcs. Repeatable." placeholder:"PATH"`
 
 	existingFiles []*adminv1.ExistingFile
+	gaps          []existing.Gap
 }
+
+// ExistingGaps returns the parts of the export that ReadExisting has found to be cut short or unread.
+func (f *ExistingFlags) ExistingGaps() []existing.Gap { return f.gaps }
 
 // ReadExisting reads the files and checks their form. Call it before the cluster starts.
 func (f *ExistingFlags) ReadExisting(g *Globals) error {
 	files, ignored, err := existing.ReadFiles(f.Existing)
 	if err == nil {
-		err = existing.Check(files)
+		f.gaps, err = existing.Gaps(files, ignored)
 	}
 	if err != nil {
 		return fmt.Errorf("--existing: %w", err)

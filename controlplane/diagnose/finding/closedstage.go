@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/posternhq/postern/controlplane/diagnose/access"
+	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/internal/display/progress"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
@@ -159,6 +160,9 @@ func (r *review) describeUnseenCallers() string {
 	for _, e := range r.Endpoints() {
 		if r.hasVPNGateway(e) && r.result.AdmitsEndpoint(e) {
 			return "callers behind the VPN gateway of " + r.Label(e.GetVpcId())
+		}
+		if target := reach.UnloadedWayIn(r.View, e.Key, e.VpcEndpoint); target != "" && r.result.AdmitsEndpoint(e) {
+			return "callers behind " + target
 		}
 	}
 	return ""

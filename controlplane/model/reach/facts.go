@@ -77,6 +77,8 @@ func addSubnets(v *state.View, vpc *statev1.Record, m *edgev1.VpcNetwork) {
 		})
 		m.RouteTables[subnet.RouteTable] = &ec2v1.RouteTable{RouteTableId: table.RouteTableId, Routes: table.Routes}
 		m.Acls[subnet.Acl] = &ec2v1.NetworkAcl{NetworkAclId: acl.NetworkAclId, Entrys: acl.Entrys}
+		m.RouteTables[subnet.RouteTable].Tags = topology.Incompleteness(table.GetTags())
+		m.Acls[subnet.Acl].Tags = topology.Incompleteness(acl.GetTags())
 		for _, r := range table.Routes {
 			addPrefixList(v, k, r.GetDestinationPrefixListId(), m.PrefixLists)
 		}

@@ -122,6 +122,19 @@ func FromOutside(v *state.View, source netip.Addr, to Interface, port int32) []H
 	return Topology(v).Connect(topology.End{Address: source}, to.End(v), port)
 }
 
+// UnloadedWayIn returns the target of a route behind which hosts that are not loaded could connect to an endpoint, or "".
+// like is any key in the endpoint's account and region.
+func UnloadedWayIn(v *state.View, like *statev1.Key, e *ec2v1.VpcEndpoint) string {
+	for _, id := range e.GetNetworkInterfaceIds() {
+		if at, found := interfaceByID(v, like, e.GetVpcId(), id); found {
+			if target := Topology(v).UnloadedWayIn(at.End(v), httpsPort); target != "" {
+				return target
+			}
+		}
+	}
+	return ""
+}
+
 func stops(hops []Hop) bool { return topology.Stops(hops) }
 
 // Network is like Path, but returns only the checks that do not depend on a port: routes, peering connections

@@ -154,6 +154,20 @@ func EndpointZone(region string) string {
 	return "Z" + strings.ToUpper(strings.TrimPrefix(service.DerivedID("zone", region), "zone-")[:13])
 }
 
+// StatedEndpointZone is like EndpointZone, but prefers the ID that the export of an existing endpoint has stated. Only such
+// an endpoint is stored with a DNS entry.
+func StatedEndpointZone(v *state.View, region string) string {
+	type key string
+	return state.Memoize(v, key(region), func(v *state.View) string {
+		for r := range v.All(statev1.Type_TYPE_VPC_ENDPOINT) {
+			if entries := r.GetVpcEndpoint().GetEndpoint().GetDnsEntrys(); len(entries) > 0 && r.GetKey().GetRegion() == region {
+				return entries[0].GetHostedZoneId()
+			}
+		}
+		return EndpointZone(region)
+	})
+}
+
 // APIZone returns the ID of the hosted zone that contains a region's API host names. It returns AWS's real
 // ID if that is known, and otherwise a made-up ID in the same format.
 func APIZone(region string) string {

@@ -64,6 +64,9 @@ func write[A proto.Message](ctx context.Context, s *server, req proto.Message, d
 	}
 	return service.Change(ctx, s.cfg, req, func(v *state.View, c service.Caller) (*service.Decision[A], error) {
 		d, err := decide(v, c)
+		if err == nil && d != nil && !s.cfg.LoadsExisting() {
+			err = checkSharedNetwork(v, req, d.Txn)
+		}
 		if dry, ok := req.(interface{ GetDryRun() bool }); err == nil && ok && dry.GetDryRun() {
 			return nil, apierr.DryRunSucceeded()
 		}

@@ -5,6 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
+	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
@@ -46,6 +49,36 @@ func MakeDefaultVPC(cfg service.Config, v *state.View, c service.Caller, id stri
 	w.vpc.Vpc.IsDefault = new(true)
 	w.put(defaultsMarker(c), &statev1.Token{Operation: "default-vpc"})
 	return w.done(), nil
+}
+
+// ownersTypes lists the parts of a shared VPC that only its owner can change.
+var ownersTypes = []statev1.Type{
+	statev1.Type_TYPE_SUBNET, statev1.Type_TYPE_ROUTE_TABLE, statev1.Type_TYPE_NETWORK_ACL, statev1.Type_TYPE_NAT_GATEWAY,
+}
+
+// checkSharedNetwork refuses a participant's change to the network of a shared VPC. Such a VPC is stored in the
+// participant's account, with the OwnerId of another.
+func checkSharedNetwork(v *state.View, req proto.Message, txn *statev1.Txn) error {
+	switch req.(type) {
+	case *ec2v1.CreateTagsRequest, *ec2v1.DeleteTagsRequest:
+		return nil
+	}
+	keys := slices.Clone(txn.GetDeletes())
+	for _, r := range txn.GetPuts() {
+		keys = append(keys, r.GetKey())
+	}
+	for _, key := range keys {
+		if !slices.Contains(ownersTypes, key.GetType()) {
+			continue
+		}
+		id, _, _ := strings.Cut(key.GetId(), "/")
+		vpc := v.Get(state.Key{Type: statev1.Type_TYPE_VPC, Account: key.GetAccount(), Region: key.GetRegion(), ID: id})
+		if owner := vpc.GetVpc().GetVpc().GetOwnerId(); owner != "" && owner != key.GetAccount() {
+			return apierr.New(apierr.KindInvalid, "OperationNotPermitted",
+				"The VPC %s is shared with you. Only its owner, account %s, can change its subnets, routes, ACLs and gateways.", id, owner)
+		}
+	}
+	return nil
 }
 
 // zonesOfAccount returns the availability zones of the caller's region, by name. They differ from zonesOf if existing

@@ -97,6 +97,7 @@ func specs(cfg service.Config, v *state.View, c service.Caller, vpc string, perm
 			if err != nil && cfg.LoadsExisting() {
 				// The group is not loaded, or lies behind a gateway that is not.
 				spec = base.fromGroup(cmp.Or(pair.GetUserId(), c.Account), pair.GetGroupId())
+				spec.peering = pair.GetVpcPeeringConnectionId()
 				err = ec2kind.SecurityGroup.Check(pair.GetGroupId())
 			}
 			if err := add(spec, err, pair.Description); err != nil {

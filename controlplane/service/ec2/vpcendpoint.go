@@ -304,7 +304,7 @@ func (d *endpointEdit) addSubnets(ids []string, configs []*ec2v1.SubnetConfigura
 		}
 		subnet := r.GetSubnet()
 		z := subnet.GetAvailabilityZone()
-		if offered.label == apiService && slices.Contains(zonesWithoutService, subnet.GetAvailabilityZoneId()) {
+		if offered.label == apiService && slices.Contains(zonesWithoutService, subnet.GetAvailabilityZoneId()) && !d.w.cfg.LoadsExisting() {
 			return invalidParameter(
 				"The VPC endpoint service %s does not support the availability zone of the subnet: %s.",
 				offered.name, id)
@@ -450,7 +450,8 @@ func describeEndpoint(cfg service.Config, v *state.View, key state.Key, vpc *sta
 	entry := func(name, zone string) {
 		shown.DnsEntrys = append(shown.DnsEntrys, &ec2v1.DnsEntry{DnsName: new(name), HostedZoneId: new(zone)})
 	}
-	public := dnschange.EndpointZone(key.Region)
+	shown.DnsEntrys = nil
+	public := dnschange.StatedEndpointZone(v, key.Region)
 	// The service name was validated when the endpoint was created.
 	offered, _ := serviceNamed(key.Region, shown.GetServiceName())
 	host := func(zone string) string {

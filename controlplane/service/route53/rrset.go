@@ -138,6 +138,8 @@ func (s *server) ChangeResourceRecordSets(
 			zone:   proto.CloneOf(r.GetHostedZone()),
 			sets:   map[state.Key]*statev1.ResourceRecordSet{},
 			groups: map[string][]*statev1.ResourceRecordSet{},
+
+			loadsExisting: s.cfg.LoadsExisting(),
 		}
 		if err := b.apply(changes); err != nil {
 			return nil, err
@@ -277,6 +279,8 @@ type batch struct {
 	problems []string
 	// conflicts counts the problems that other records cause, and duplicates counts those that are existing sets.
 	conflicts, duplicates int
+	// loadsExisting is set if the records are copies of records on AWS.
+	loadsExisting bool
 }
 
 // group returns the current record sets with a name and type, sorted by their identifiers.

@@ -54,6 +54,10 @@ func (b *batch) aliasZone(target *statev1.ZoneAlias) (apex string, ok bool) {
 	if target.GetHostedZoneId() == b.zone.GetId() {
 		return b.zone.GetName(), true
 	}
+	if b.loadsExisting {
+		// AWS has accepted the alias, and has more zones than Postern knows.
+		return target.GetDnsName(), true
+	}
 	if target.GetHostedZoneId() == dnschange.DistributionZone {
 		return dnschange.DistributionDomain + ".", true
 	}
@@ -69,7 +73,7 @@ func (b *batch) aliasZone(target *statev1.ZoneAlias) (apex string, ok bool) {
 		}
 		region := labels[i+1]
 		switch target.GetHostedZoneId() {
-		case dnschange.EndpointZone(region):
+		case dnschange.EndpointZone(region), dnschange.StatedEndpointZone(b.view, region):
 			// The endpoints of all services share the zone.
 			return strings.TrimPrefix(partition.EndpointDomain(region), "execute-api.") + ".", true
 		case dnschange.APIZone(region):

@@ -27,6 +27,14 @@ func (n *Network) ACLs(from, to End, port int32) Hop {
 func (n *Network) checkACLsBothWays(from, to End, port int32, sourcePorts portRange) Hop {
 	hop := n.applyACLs(from, to, port, sourcePorts)
 	hop.markUnknownIf(n.aclsMayDecide(from, to, !hop.Passes || hop.Partial))
+	if !hop.Passes || hop.Partial {
+		return hop
+	}
+	for _, check := range n.aclChecks(from, to) {
+		if reason := whyIncomplete(check.acl.GetTags()); reason != "" {
+			return Hop{Kind: KindACL, Passes: true, Unknown: true, Detail: reason}
+		}
+	}
 	return hop
 }
 
@@ -71,6 +79,9 @@ func (n *Network) checkACLsOneWay(from, to End, ports portRange, packet string) 
 // allowedPorts returns the ports that the ACL allows, and reports the other ports to deny. For each port, the first
 // matching entry decides. Every ACL ends with an entry that denies all IPv4 packets.
 func (c aclCheck) allowedPorts(undecided portSet, deny func(*ec2v1.NetworkAclEntry, portSet)) (allowed portSet) {
+	if whyIncomplete(c.acl.GetTags()) != "" {
+		return undecided
+	}
 	for _, e := range c.acl.GetEntrys() {
 		isTCP := e.GetProtocol() == "6"
 		if e.GetEgress() != c.egress || !isTCP && e.GetProtocol() != "-1" || !c.other.isInCIDR(entryRange(e)) {

@@ -19,7 +19,7 @@ func (n *Network) Egress(from, to End, port int32) Hop {
 		hop.Detail = describeRule(rule)
 	} else if rule := unknownRule(from, port, true); rule != nil {
 		hop.Unknown = true
-		hop.Detail = describeRule(rule) + notLoaded
+		hop.Detail = describeUnknownRule(rule)
 	} else {
 		hop.Passes = false
 		hop.Detail = fmt.Sprintf("no rule allows TCP %d to %s", port, to.addressText())
@@ -38,7 +38,7 @@ func (n *Network) Ingress(from, to End, port int32) Hop {
 		hop.Detail = describeRule(rule)
 	} else if rule := unknownRule(to, port, false); rule != nil {
 		hop.Unknown = true
-		hop.Detail = describeRule(rule) + notLoaded
+		hop.Detail = describeUnknownRule(rule)
 	} else {
 		hop.Passes = false
 		hop.Detail = fmt.Sprintf("no rule allows TCP %d from %s", port, from.addressText())

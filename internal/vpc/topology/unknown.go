@@ -1,7 +1,11 @@
 package topology
 
 import (
+	"cmp"
+	"encoding/binary"
 	"net/netip"
+	"slices"
+	"strings"
 
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )
@@ -10,6 +14,28 @@ import (
 // file finds the hops that depend on such a resource. They let connections pass, and are marked as unknown.
 
 const notLoaded = ", which is not loaded"
+
+// IncompleteTag marks a network ACL or a route table whose real content is not fully known, and the rule that stands for
+// the unknown rules of a security group. Its value is the reason. No request can set a tag with this prefix.
+const IncompleteTag = "aws:postern:incomplete"
+
+// Incompleteness returns only the IncompleteTag among tags, or nil.
+func Incompleteness(tags []*ec2v1.Tag) []*ec2v1.Tag {
+	for _, tag := range tags {
+		if tag.GetKey() == IncompleteTag {
+			return []*ec2v1.Tag{tag}
+		}
+	}
+	return nil
+}
+
+// whyIncomplete returns the value of the IncompleteTag, or "".
+func whyIncomplete(tags []*ec2v1.Tag) string {
+	if found := Incompleteness(tags); found != nil {
+		return found[0].GetValue()
+	}
+	return ""
+}
 
 // RouteIntoUnknown returns the hop of a host's route to an address, if that route leaves the loaded network.
 func (e End) RouteIntoUnknown(to netip.Addr) (hop Hop, isUnknown bool) {
@@ -26,10 +52,13 @@ func (e End) RouteIntoUnknown(to netip.Addr) (hop Hop, isUnknown bool) {
 	return hop, true
 }
 
-// unloadedRoute returns the hop of a host's route to an address, if the route's target or a prefix list that could
-// contain the address is not loaded.
+// unloadedRoute returns the hop of a host's route to an address, if a part of the table, the route's target or a prefix
+// list that could contain the address is not loaded.
 func (e End) unloadedRoute(kind string, to netip.Addr) (hop Hop, isUnknown bool) {
 	best, prefix := e.RouteTo(to)
+	if reason := whyIncomplete(e.routeTable().GetTags()); reason != "" && best.GetGatewayId() != local {
+		return Hop{Kind: kind, Subject: e.routeTable().GetRouteTableId(), Passes: true, Unknown: true, Detail: reason}, true
+	}
 	if best.GetTargetUnknown() {
 		hop = e.unknownHop(kind, prefix.String(), best)
 		hop.CIDR = prefix.String()
@@ -61,15 +90,77 @@ func (e End) unknownHop(kind, destination string, r *ec2v1.Route) Hop {
 	}
 }
 
-// unknownRule returns a rule of a host's security groups that opens a port for a prefix list that is not loaded, or nil.
+// unknownRule returns a rule of a host's security groups that opens a port for unknown addresses, or nil.
 func unknownRule(at End, port int32, egress bool) *ec2v1.SecurityGroupRule {
 	for _, id := range at.Groups {
 		group := at.Rules[id]
 		for _, rule := range group.GetRules() {
-			if rule.GetIsEgress() == egress && coversPort(rule, port) && group.GetPrefixLists()[rule.GetPrefixListId()].GetUnknown() {
+			isUnknown := group.GetPrefixLists()[rule.GetPrefixListId()].GetUnknown() || whyIncomplete(rule.GetTags()) != ""
+			if rule.GetIsEgress() == egress && coversPort(rule, port) && isUnknown {
 				return rule
 			}
 		}
 	}
 	return nil
+}
+
+func describeUnknownRule(rule *ec2v1.SecurityGroupRule) string {
+	return cmp.Or(whyIncomplete(rule.GetTags()), describeRule(rule)+notLoaded)
+}
+
+// UnloadedWayIn returns the target of a route, such as a VPN gateway, behind which a host that is not loaded could connect
+// to a port of a network interface. It returns "" if there is none.
+func (n *Network) UnloadedWayIn(to End, port int32) string {
+	for _, address := range to.distinguishedAddresses() {
+		back, isUnknown := to.RouteIntoUnknown(address)
+		kind, _, _ := strings.Cut(back.LeadsTo, "-")
+		if !isUnknown || address.IsLinkLocalUnicast() || kind == "igw" || kind == "nat" {
+			continue
+		}
+		from := End{Address: address}
+		mayHaveGroups := kind == "pcx" || kind == "tgw"
+		isAdmitted := n.Ingress(from, to, port).Passes || mayHaveGroups && to.admitsForeignGroup(port)
+		if isAdmitted && n.ACLs(from, to, port).Passes {
+			return cmp.Or(back.LeadsTo, back.Subject)
+		}
+	}
+	return ""
+}
+
+// distinguishedAddresses returns the first address in, and the first address after, each IPv4 range in a host's routes and
+// rules. Every other address is treated like one of these.
+func (e End) distinguishedAddresses() (all []netip.Addr) {
+	// A route to an unknown prefix list applies to private addresses.
+	ranges := []string{"10.0.0.0/8", "192.168.0.0/16"}
+	for _, r := range e.routeTable().GetRoutes() {
+		ranges = append(ranges, r.GetDestinationCidrBlock())
+	}
+	for _, entry := range aclOf(e.VPC, e.Subnet).GetEntrys() {
+		ranges = append(ranges, entry.GetCidrBlock())
+	}
+	for _, id := range e.Groups {
+		for _, rule := range e.Rules[id].GetRules() {
+			ranges = append(ranges, ruleRanges(e.Rules[id], rule)...)
+		}
+	}
+	for _, cidr := range ranges {
+		if p, err := netip.ParsePrefix(cidr); err == nil && p.Addr().Is4() {
+			first := p.Masked().Addr()
+			var after [4]byte
+			binary.BigEndian.PutUint32(after[:], binary.BigEndian.Uint32(first.AsSlice())+1<<(32-p.Bits()))
+			all = append(all, first, netip.AddrFrom4(after))
+		}
+	}
+	return all
+}
+
+// admitsForeignGroup reports whether a host opens a port for a security group of another account or of a peer.
+func (e End) admitsForeignGroup(port int32) bool {
+	return slices.ContainsFunc(e.Groups, func(id string) bool {
+		return slices.ContainsFunc(e.Rules[id].GetRules(), func(rule *ec2v1.SecurityGroupRule) bool {
+			other := rule.GetReferencedGroupInfo()
+			isForeign := other.GetUserId() != rule.GetGroupOwnerId() || other.GetVpcPeeringConnectionId() != ""
+			return other != nil && isForeign && !rule.GetIsEgress() && coversPort(rule, port)
+		})
+	})
 }
