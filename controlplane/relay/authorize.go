@@ -33,13 +33,16 @@ func (r *Relay) authorize(v *state.View, caller *identity.Holder, q *request) (*
 }
 
 // deniedAccess is a permission that a caller lacks, with AWS's message.
-type deniedAccess struct{ action, message string }
+type deniedAccess struct {
+	access
+	message string
+}
 
 // firstDenial returns nil if the caller has all permissions.
 func (q *request) firstDenial(call serviceaccess.Call) (*deniedAccess, error) {
 	for _, needed := range q.permissions(call.View) {
 		if denial := q.denial(call, needed); denial != "" {
-			return &deniedAccess{action: needed.action, message: denial}, nil
+			return &deniedAccess{access: needed, message: denial}, nil
 		}
 		if reason := needed.foreignTo(call.Caller.Account); reason != "" {
 			return nil, misconfigured("%s", reason)

@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -27,6 +28,7 @@ import (
 	"github.com/posternhq/postern/controlplane/model/serviceaccess"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dataplane/integration"
+	"github.com/posternhq/postern/internal/aws/placeholder"
 	"github.com/posternhq/postern/internal/clock"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	hopv1 "github.com/posternhq/postern/proto/postern/hop/v1"
@@ -149,9 +151,14 @@ func (r *Relay) Call(ctx context.Context, in *syncv1.CallServiceRequest) (*syncv
 // Authorize does what Call does, but sends nothing. It returns the response with which the service would refuse the
 // request, or nil. If the request is not complete, Authorize checks only the service and the credentials. The
 // status of an error can have a Hop as its detail, which states the reason.
+//
+// A refusal that is not certain, because the service is missing or a value is made up, comes together with an error.
 func (r *Relay) Authorize(in *syncv1.CallServiceRequest, complete bool) (*syncv1.CallServiceResponse, error) {
 	v := r.cfg.View()
 	caller, err := r.assumeCredentials(v, in)
+	if errors.Is(r.Check(in.GetService()), errNoService) {
+		return r.authorizeUnserved(v, in, complete, err)
+	}
 	if err != nil || !complete {
 		return nil, err
 	}
@@ -159,7 +166,13 @@ func (r *Relay) Authorize(in *syncv1.CallServiceRequest, complete bool) (*syncv1
 	if err != nil {
 		return nil, err
 	}
-	return r.decide(v, caller, q)
+	refusal, err := r.decide(v, caller, q)
+	if refusal.GetDeniedAction() != "" &&
+		(placeholder.OccursIn(in.GetTarget()) || slices.ContainsFunc(statementsOf(v, caller), hasPlaceholder)) {
+		detail := "whether the role allows " + refusal.GetDeniedAction() + " depends on a made-up value"
+		return refusal, stoppedAt(&adminv1.Hop{Reason: hopv1.Reason_REASON_UNKNOWN_VALUE, Detail: detail})
+	}
+	return refusal, err
 }
 
 // assumeCredentials returns the identity with which an integration calls its service.
@@ -188,13 +201,18 @@ func (r *Relay) decide(v *state.View, caller *identity.Holder, q *request) (refu
 	case err != nil:
 		return nil, err
 	case denied != nil:
-		refusal = q.accessDenied(denied.message).proto()
-		refusal.DeniedAction = denied.action
-		return refusal, nil
+		return q.refusal(denied), nil
 	case q.isEveryKeyDenied():
 		return q.withDeniedKeys(noKeysDeleted()).proto(), nil
 	}
 	return nil, nil
+}
+
+// refusal returns the service's response to a request that lacks a permission.
+func (q *request) refusal(denied *deniedAccess) *syncv1.CallServiceResponse {
+	refusal := q.accessDenied(denied.message).proto()
+	refusal.DeniedAction = denied.action
+	return refusal
 }
 
 func (r *response) proto() *syncv1.CallServiceResponse {

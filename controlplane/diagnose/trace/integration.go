@@ -15,6 +15,7 @@ import (
 	"github.com/posternhq/postern/dataplane/mapping"
 	"github.com/posternhq/postern/dataplane/permission"
 	"github.com/posternhq/postern/internal/aws/lambda"
+	"github.com/posternhq/postern/internal/aws/placeholder"
 	"github.com/posternhq/postern/internal/headerlines"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -44,6 +45,10 @@ func (t *trace) followBackend(p *adminv1.ConnectionPath, run *dryRun) error {
 		return nil
 	case t.stopAtCall(p, "", t.calledAddress(backend)):
 		return nil
+	case placeholder.OccursIn(backend.GetFunctionArn() + backend.GetCredentials()):
+		addUncheckedHop(p, reach.Hop{
+			Kind: hopkind.Integration, Reason: hopv1.Reason_REASON_UNKNOWN_VALUE, Detail: "the function or the role is made up",
+		})
 	case backend.GetFunctionArn() != "":
 		t.addFunction(p, api.GetKey(), backend.GetFunctionArn())
 		t.doubtInvalidEvent(backend)
@@ -150,6 +155,9 @@ func (t *trace) addServiceCall(p *adminv1.ConnectionPath, api *statev1.Key, back
 				hop.Faults = stated.GetFaults()
 			}
 		}
+		if hop.Reason == hopv1.Reason_REASON_NO_SERVICE {
+			t.doubtIfDenied(call)
+		}
 		addHops(p, hop)
 	case backend.GetIncomplete():
 		addUnchecked(p, hop.Kind, hop.Subject, "whether the policies allow the call depends on data that a dry run lacks, such as the body")
@@ -196,22 +204,24 @@ func (t *trace) doubtPostToObject(call *syncv1.CallServiceRequest) {
 	})
 }
 
-// doubtIfDenied adds a doubt if a service denies a call that lacks data. The complete call may name another resource.
+// doubtIfDenied adds a doubt if a service denies a call that AWS may allow. The complete call may name another resource,
+// and a resource that Postern lacks may have a policy of its own.
 func (t *trace) doubtIfDenied(call *syncv1.CallServiceRequest) {
 	refusal, err := t.cfg.AuthorizeServiceCall(call, true)
-	if err != nil || refusal == nil {
+	if refusal == nil {
 		return
 	}
 	reason := fmt.Sprint("status ", refusal.GetStatus())
 	if action := refusal.GetDeniedAction(); action != "" {
 		reason = "not authorized to perform: " + action
 	}
-	t.methodDoubts = append(t.methodDoubts, leniency.Doubt{
-		Name: "integration-denied",
-		Text: fmt.Sprintf("For a request without a body, %s refuses the call of the role %s: %s. "+
-			"Allow the call, unless the body names another resource.", call.GetService(), call.GetCredentials(), reason),
-		IsGap: true,
-	})
+	text := fmt.Sprintf("For a request without a body, %s refuses the call of the role %s: %s. "+
+		"Allow the call, unless the body names another resource.", call.GetService(), call.GetCredentials(), reason)
+	if err != nil {
+		text = fmt.Sprintf("The integration's role %s is %s. Allow the call, unless the resource's own policy allows it, "+
+			"or the role's policies match the real resource.", call.GetCredentials(), reason)
+	}
+	t.methodDoubts = append(t.methodDoubts, leniency.Doubt{Name: "integration-denied", Text: text, IsGap: true})
 }
 
 // hidesMissingObject reports whether S3 has denied a call for an object because the caller may not learn that it is missing.
