@@ -90,7 +90,8 @@ func (m *Misses) observeFailure(at Place, operation string, request proto.Messag
 	failure := apierr.FromGRPC(err)
 	switch {
 	case status.Code(err) == codes.AlreadyExists:
-		if operation == "PutParameter" || strings.HasPrefix(operation, "Create") {
+		// Buckets are never loaded, so the files cannot cause their collisions.
+		if operation == "PutParameter" || strings.HasPrefix(operation, "Create") && operation != "CreateBucket" {
 			m.collisions = appendNew(m.collisions, operation)
 		}
 		return
