@@ -84,7 +84,8 @@ type Config struct {
 	// OtherServices lists the servers that receive requests for the AWS services that Postern does not
 	// implement.
 	OtherServices forward.Targets
-	// FailFast and ObserveCall are passed to forward.Config and awshttp.Config.
+	// FailFast and ObserveCall are passed to forward.Config and awshttp.Config. FailFast also sets
+	// cloudformation.Config.Continues.
 	FailFast    bool
 	ObserveCall func(awshttp.Call)
 	// ObserveOperation, if set, gets the messages of each AWS operation that the node serves, including those of stacks.

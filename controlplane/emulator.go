@@ -74,6 +74,8 @@ func (s *Server) registerEmulator() error {
 		Other:  s.externalCloudFormationTransport,
 		APIs:   apigateway.NewCheckpoints(cfg),
 		URL:    s.URL,
+
+		Continues: s.cfg.FailFast,
 	})
 	lambdav1.RegisterLambdaServer(s.withStoredSettings(), lambda.New(lambda.Config{Config: cfg, Code: s.objects, URL: s.URL, Flows: &s.flows}))
 	cloudwatchv1.RegisterCloudWatchServer(s.withStoredSettings(), cloudwatch.New(cfg))

@@ -36,7 +36,7 @@ func (d *Deployment) Omissions() []projectcheck.Omission {
 	all := readStacks(d.View)
 	ofStacks := all.ofFailures()
 	calls := d.failedCalls(len(ofStacks) > 0)
-	return slices.Concat(d.ofCalls(calls), ofStacks, d.ofSkipping(all), d.ofTerraform(calls), d.ofCommand())
+	return slices.Concat(d.ofCalls(calls), ofStacks, all.ofAbandoning(), d.ofSkipping(all), d.ofTerraform(calls), d.ofCommand())
 }
 
 const (

@@ -21,6 +21,8 @@ const (
 	skipTag = "postern:skip-unknown"
 	// maxNames limits the resources that one omission lists.
 	maxNames = 8
+
+	repairFunction = "The resource's function runs on this machine. Install the package that its error names, or correct the function."
 )
 
 // stack is a stack with its history.
@@ -122,6 +124,22 @@ func (s *stack) failures() []*cfnv1.StackEvent {
 // pathResource matches the resource types that can lie on the path of a request, and nested stacks.
 var pathResource = pattern.Lazy(`AWS::(ApiGateway::|EC2::|ElasticLoadBalancingV2::|Route53|Serverless::|CloudFormation::Stack)`)
 
+// offPathResource matches the types among those of pathResource that no request passes.
+var offPathResource = pattern.Lazy(`^AWS::(ApiGateway::Documentation|Route53::(DNSSEC|KeySigningKey)|Route53RecoveryReadiness|` +
+	`Route53.*QueryLogging|Serverless::(StateMachine|SimpleTable|HttpApi|GraphQLApi)|EC2::(Capacity|FlowLog|Host|KeyPair|` +
+	`LaunchTemplate|NetworkInsights|NetworkPerformance|PlacementGroup|Snapshot|TrafficMirror|Volume|VPCEndpointConnectionNotification))`)
+
+func isPartOfPath(kind string) bool {
+	return pathResource().MatchString(kind) && !offPathResource().MatchString(kind)
+}
+
+// backendResource matches the types without which a backend can look broken.
+var backendResource = pattern.Lazy(`^AWS::(IAM::|ApiGatewayV2::|S3::Bucket|Lambda::(Function|Alias|Version|Permission)$)`)
+
+func isCustom(kind string) bool {
+	return strings.HasPrefix(kind, "Custom::") || kind == "AWS::CloudFormation::CustomResource"
+}
+
 // effectOfFailure says whether the resources that a failed stack lacks can explain a defect.
 func (s *stack) effectOfFailure() projectcheck.Effect {
 	version := cmp.Or(s.GetNext(), s.GetCurrent())
@@ -161,8 +179,8 @@ func (all stacks) explainFailure(s, root *stack) (omissions []projectcheck.Omiss
 		if !isOfStackItself(e) {
 			o.Subject += "/" + e.GetLogicalResourceId()
 			culprit = fmt.Sprintf("%s (%s)", e.GetLogicalResourceId(), e.GetResourceType())
-			if strings.HasPrefix(e.GetResourceType(), "Custom::") || e.GetResourceType() == "AWS::CloudFormation::CustomResource" {
-				o.Fix = "The resource's function runs on this machine. Install the package that its error names, or correct the function."
+			if isCustom(e.GetResourceType()) {
+				o.Fix = repairFunction
 			}
 			if nested := all[e.GetPhysicalResourceId()]; nested != nil && len(nested.failures()) > 0 {
 				omissions = append(omissions, all.explainFailure(nested, root)...)
@@ -174,6 +192,40 @@ func (all stacks) explainFailure(s, root *stack) (omissions []projectcheck.Omiss
 		omissions = append(omissions, o)
 	}
 	return omissions
+}
+
+// ofAbandoning returns the resources past whose failures stacks have continued.
+func (all stacks) ofAbandoning() (omissions []projectcheck.Omission) {
+	for _, s := range all {
+		if s.GetStack().GetStackStatus() == "DELETE_COMPLETE" {
+			continue
+		}
+		for _, e := range s.events {
+			if failure := stackreason.Parse(e.GetResourceStatusReason()).Abandoned; failure != "" {
+				omissions = append(omissions, describeAbandoned(all.pathOf(s)+"/"+e.GetLogicalResourceId(), e.GetResourceType(), failure))
+			}
+		}
+	}
+	slices.SortStableFunc(omissions, func(a, b projectcheck.Omission) int { return cmp.Compare(a.Subject, b.Subject) })
+	return slices.CompactFunc(omissions, func(a, b projectcheck.Omission) bool { return a.Subject == b.Subject })
+}
+
+func describeAbandoned(subject, kind, failure string) projectcheck.Omission {
+	o := projectcheck.Omission{Subject: subject, Fix: acceptIfUnrelated}
+	why := "depends on a made-up value, and failed"
+	switch {
+	case isCustom(kind):
+		why = "failed"
+		o.Fix += " " + repairFunction
+		o.Effect = projectcheck.MayMatter
+	case kind == "AWS::CloudFormation::WaitCondition":
+		why = "failed"
+	case isPartOfPath(kind) || backendResource().MatchString(kind):
+		o.Fix = "Pass a real value for the check, for example as a parameter. If the error has another cause, correct the template."
+		o.Effect = projectcheck.Interrupts
+	}
+	o.Cause = fmt.Sprintf("The check has continued past %s (%s), which %s: %s.", subject, kind, why, asClause(failure))
+	return o
 }
 
 // stackFrame matches a line of a JavaScript stack trace, which CDK's custom resources include in their reasons.
@@ -213,15 +265,22 @@ func (s *stack) asksToSkip() bool {
 // skip is a resource type, or a property of one, that stacks have left out for one reason.
 type skip struct{ kind, property, why string }
 
-// ofSkipping returns one omission for each type and each property that stacks have left out.
+func (k skip) isBystander() bool { return k.property == "" && !isPartOfPath(k.kind) }
+
+// ofSkipping returns one omission for each type and each property that stacks have left out. If the user has asked for
+// skipping, it returns only the bystanders.
 func (d *Deployment) ofSkipping(all stacks) (omissions []projectcheck.Omission) {
 	resources := map[skip][]string{}
 	for _, s := range all {
-		if d.AllowsSkipping || s.asksToSkip() || s.GetStack().GetStackStatus() == "DELETE_COMPLETE" {
+		if s.GetStack().GetStackStatus() == "DELETE_COMPLETE" {
 			continue
 		}
 		for _, e := range s.events {
-			add := func(k skip) { resources[k] = append(resources[k], all.pathOf(s)+"/"+e.GetLogicalResourceId()) }
+			add := func(k skip) {
+				if k.isBystander() || !d.AllowsSkipping && !s.asksToSkip() {
+					resources[k] = append(resources[k], all.pathOf(s)+"/"+e.GetLogicalResourceId())
+				}
+			}
 			reason := stackreason.Parse(e.GetResourceStatusReason())
 			if reason.Skipped != "" {
 				add(skip{kind: e.GetResourceType(), why: strings.TrimSuffix(reason.Skipped, ".")})
@@ -249,7 +308,8 @@ func (d *Deployment) describeSkip(k skip, names string) projectcheck.Omission {
 	if service, _, _ := strings.Cut(strings.TrimPrefix(k.kind, "AWS::"), "::"); d.emulatorHelps(strings.ToLower(service)) {
 		o.Fix += useEmulator
 	}
-	if pathResource().MatchString(k.kind) {
+	o.IsBystander = k.isBystander()
+	if isPartOfPath(k.kind) {
 		o.Effect = projectcheck.MayMatter
 	}
 	return o

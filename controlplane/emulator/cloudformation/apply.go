@@ -67,6 +67,7 @@ func (o *operationRun) deployAll() (why string) {
 	if err := o.loadVersion(o.stack.GetNext()); err != nil {
 		return errorReason(err)
 	}
+	o.scope.IsLeftOut = func(id string) bool { return o.server.continuesWithout(o.resources[id]) }
 	order, err := o.scope.Template.Order()
 	if err != nil {
 		return errorReason(err)
@@ -313,6 +314,11 @@ func withTags(s *template.Scope, id string, properties values, tags []*cfnv1.Tag
 	return resource.Tagged(s.Template.Resources[id].Type, properties, all)
 }
 
+// continuesWithout reports whether a resource is left out under Config.Continues.
+func (s *Server) continuesWithout(r *statev1.StackResource) bool {
+	return s.cfg.Continues && resource.IsLeftOut(r.GetType(), r.GetState())
+}
+
 // step returns a Step, which calls the resource's service to create, update or delete the resource r. The
 // callback unwanted reports whether the operation was canceled. It is nil for a step that cannot be
 // canceled.
@@ -324,6 +330,13 @@ func (o *operationRun) step(r *statev1.StackResource, unwanted func() bool) *res
 		// IDs, so that they are not mistaken for retries of the update's calls.
 		id += "/cleanup"
 	}
+	var leftOut []*statev1.StackResource
+	for _, needed := range r.GetDependsOn() {
+		if o.server.continuesWithout(o.resources[needed]) {
+			leftOut = append(leftOut, o.resources[needed])
+		}
+	}
+	skipsUnknown := o.server.skipsUnknown(cmp.Or(o.stack.GetNext(), o.stack.GetCurrent()).GetTags())
 	return o.server.resources.Step(o.ctx, resource.Operation{
 		ID:              id,
 		StackName:       stack.GetStackName(),
@@ -331,7 +344,9 @@ func (o *operationRun) step(r *statev1.StackResource, unwanted func() bool) *res
 		Capabilities:    cmp.Or(o.stack.GetNext(), o.stack.GetCurrent()).GetCapabilities(),
 		Undoable:        o.stack.GetCurrent() != nil && status.OfStack(stack) != status.UpdateRollbackCleanup,
 		DisableRollback: operation.GetDisableRollback(),
-		SkipsUnknown:    o.server.skipsUnknown(cmp.Or(o.stack.GetNext(), o.stack.GetCurrent()).GetTags()),
+		SkipsUnknown:    skipsUnknown,
+		Continues:       skipsUnknown && o.server.cfg.Continues,
+		LeftOut:         leftOut,
 		Skipped:         operation.GetRetained(), Unwanted: unwanted, Remember: o.remember, Err: o.err,
 	}, r.GetType(), r.GetLogicalId())
 }

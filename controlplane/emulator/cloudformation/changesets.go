@@ -100,6 +100,7 @@ func (s *Server) changes(
 	for _, r := range existing {
 		none = none && r.GetType() != resource.NestedStack
 	}
+	scope.IsLeftOut = func(id string) bool { return s.continuesWithout(existing[id]) }
 	changes, err = plan(scope, before, existing, version.GetTags())
 	return changes, none && err == nil && len(changes) == 0 && status.OfStack(stack.GetStack()).IsComplete(), err
 }

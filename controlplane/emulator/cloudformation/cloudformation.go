@@ -55,6 +55,9 @@ type Config struct {
 	APIs   resource.Checkpoints
 	// Other finds the server for resource types that Postern lacks. See resource.Client.
 	Other func(signingName string) http.RoundTripper
+	// Continues lets stacks that skip unknown types also continue past what cannot work here, such as a failed custom
+	// resource or a secret. It suits a deployment that is only examined.
+	Continues bool
 }
 
 // Server implements the CloudFormation API. Its methods only start operations, and Run executes them.

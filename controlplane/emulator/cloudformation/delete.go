@@ -155,7 +155,7 @@ func (o *operationRun) cleanUp() {
 	for _, id := range o.deletionOrder() {
 		r := o.resources[id]
 		was := proto.CloneOf(r)
-		if r.GetType() == resource.NestedStack && r.GetState().GetPhysicalId() != "" {
+		if r.GetType() == resource.NestedStack && r.GetState().GetPhysicalId() != "" && !o.server.continuesWithout(r) {
 			step := o.step(r, nil)
 			if err := step.CleanUp(r.GetState()); err != nil {
 				o.handleRefusal(err)

@@ -45,6 +45,12 @@ type memoryNode struct {
 // startInMemory starts a node and deploys once, which creates the default resources of the account.
 func startInMemory(t *testing.T) memoryNode {
 	t.Helper()
+	return startEngine(t, false)
+}
+
+// startEngine is like startInMemory, and sets Config.Continues.
+func startEngine(t *testing.T, continues bool) memoryNode {
+	t.Helper()
 	store := &lossyStore{Cluster: servicetest.NewCluster()}
 	objects := &memoryObjects{}
 	cfg := service.Config{Cluster: store, Keyring: servicetest.Keyring(t)}.WithDefaults()
@@ -56,6 +62,8 @@ func startInMemory(t *testing.T) memoryNode {
 		URL:    url,
 		Object: objects.Read,
 		APIs:   apigateway.NewCheckpoints(cfg),
+
+		Continues: continues,
 	})
 	cfnv1.RegisterCloudFormationServer(server, engine)
 	apigatewayv1.RegisterApiGatewayServer(server, apigateway.New(cfg))

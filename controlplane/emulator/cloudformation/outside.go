@@ -12,6 +12,7 @@ import (
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/controlplane/service"
+	"github.com/posternhq/postern/internal/aws/placeholder"
 	"github.com/posternhq/postern/internal/aws/stackreason"
 )
 
@@ -58,6 +59,9 @@ func (s *Server) lookUp(ctx context.Context) template.LookUp {
 			}
 			return found.Get("value"), err
 		case "secretsmanager":
+			if s.cfg.Continues && s.skipsUnknown(nil) {
+				return placeholder.Secret, nil
+			}
 			return nil, invalid("Postern has no Secrets Manager: keep %v as a SecureString of SSM, and write {{resolve:ssm-secure:NAME}}", argument)
 		}
 		return nil, invalid("%s is only for the Rules block of a template", function)

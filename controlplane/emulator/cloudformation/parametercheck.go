@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/template"
+	"github.com/posternhq/postern/internal/aws/placeholder"
 	cfnv1 "github.com/posternhq/postern/proto/postern/cloudformation/v1"
 )
 
@@ -24,7 +25,7 @@ func (s *Server) danglingParameters(ctx context.Context, t *template.Template, p
 	var messages []string
 	for _, p := range parameters {
 		kind := strings.TrimSuffix(strings.TrimPrefix(t.ParameterType(p.GetParameterKey()), "List<"), ">")
-		if !checkedTypes[kind] {
+		if !checkedTypes[kind] || s.cfg.Continues && placeholder.OccursIn(p.GetParameterValue()) {
 			continue
 		}
 		existing, err := s.resources.OfAccount(ctx, kind, "")

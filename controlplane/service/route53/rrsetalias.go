@@ -8,6 +8,7 @@ import (
 	"github.com/posternhq/postern/dnsprop/rdata"
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	"github.com/posternhq/postern/internal/aws/partition"
+	"github.com/posternhq/postern/internal/aws/placeholder"
 	route53v1 "github.com/posternhq/postern/proto/postern/route53/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -34,6 +35,8 @@ func (b *batch) checkAlias(set *statev1.ResourceRecordSet) {
 		" in zone " + target.GetHostedZoneId()
 	apex, known := b.aliasZone(target)
 	switch {
+	case placeholder.OccursIn(target.GetDnsName() + target.GetHostedZoneId()):
+		// The target stands for a resource that Postern lacks, so its zone is unknown.
 	case !known || !rdata.Within(target.GetDnsName(), apex):
 		b.refuse("%s, but the alias target name does not lie within the target zone", what)
 	case target.GetHostedZoneId() == b.zone.GetId():

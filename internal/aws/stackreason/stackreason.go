@@ -7,10 +7,11 @@ package stackreason
 import "strings"
 
 const (
-	warningPrefix = "Warning: "
-	skippedPrefix = "Left out: "
-	idlePrefix    = "Without effect in Postern: "
-	droppedPrefix = "Deployed without: "
+	warningPrefix   = "Warning: "
+	skippedPrefix   = "Left out: "
+	idlePrefix      = "Without effect in Postern: "
+	droppedPrefix   = "Deployed without: "
+	abandonedPrefix = "Cannot work in Postern: "
 	// AWS's own tools recognize these two reasons of a change set.
 	noChanges           = "The submitted information didn't contain changes. Submit different information to create a change set."
 	missingExportPrefix = "No export named "
@@ -21,6 +22,9 @@ func Warning(text string) string { return warningPrefix + text }
 
 // Skipped returns the reason of a resource that a stack has left out.
 func Skipped(why string) string { return skippedPrefix + why }
+
+// Abandoned returns the reason of a resource past whose failure a stack has continued. It cannot be combined with others.
+func Abandoned(failure string) string { return abandonedPrefix + failure }
 
 // Idle returns the reason that lists the properties which a stack has not applied.
 func Idle(properties []string) string { return idlePrefix + strings.Join(properties, ", ") }
@@ -42,6 +46,8 @@ type Reason struct {
 	Warning string
 	// Skipped says why the resource was left out. It is empty for other resources.
 	Skipped string
+	// Abandoned holds the error past which the stack has continued.
+	Abandoned string
 	// Idle lists the properties that were not applied.
 	Idle []string
 	// Dropped lists the properties that would have failed a stack that skips nothing.
@@ -53,6 +59,9 @@ type Reason struct {
 
 // Parse splits a status reason.
 func Parse(reason string) Reason {
+	if failure, found := strings.CutPrefix(reason, abandonedPrefix); found {
+		return Reason{Text: reason, Abandoned: failure}
+	}
 	r := Reason{
 		HasNoChanges: reason == noChanges,
 		LacksExport:  strings.HasPrefix(reason, missingExportPrefix),

@@ -29,6 +29,9 @@ func Attribute(all map[string]*statev1.StackResource, id, attribute string) (any
 	if v, ok := tree.Decode(state.GetAttributes())[attribute]; ok {
 		return v, nil
 	}
+	if IsLeftOut(kind, state) {
+		return invented(id, state, attribute), nil
+	}
 	if kind == NestedStack {
 		return nil, apierr.BadRequest("Output '%s' not found in stack '%s'",
 			strings.TrimPrefix(attribute, "Outputs."), state.GetPhysicalId())
@@ -40,7 +43,7 @@ func Attribute(all map[string]*statev1.StackResource, id, attribute string) (any
 	if _, existsOnAWS := SchemaOf(kind).Attributes[attribute]; stored[remoteStackKey] != nil && existsOnAWS && stored[inventsKey] == nil {
 		return nil, apierr.BadRequest("The server of other services has no value for the attribute %s of %s (%s).", attribute, id, kind)
 	}
-	if stored[inventsKey] != nil || stored[leftOutMark] != nil || !IsSupported(kind) && stored[remoteStackKey] == nil {
+	if stored[inventsKey] != nil || !IsSupported(kind) && stored[remoteStackKey] == nil {
 		return invented(id, state, attribute), nil
 	}
 	return nil, apierr.BadRequest("Resource type %s does not support attribute {%s}.", kind, attribute).WithCause(apierr.CauseUnknownAttribute)

@@ -15,6 +15,7 @@ import (
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 	"github.com/posternhq/postern/controlplane/emulator/s3"
 	"github.com/posternhq/postern/controlplane/envelope"
+	"github.com/posternhq/postern/internal/aws/placeholder"
 	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
 )
 
@@ -23,6 +24,9 @@ const customResource = "AWS::CloudFormation::CustomResource"
 // patience returns how long to wait for the response of a custom resource or wait condition. That is the
 // number of seconds in the given property, or AWS's default of one hour.
 func (s *Step) patience(property string) time.Duration {
+	if s.operation.Continues {
+		return maxResponseWait
+	}
 	if n, err := strconv.Atoi(s.text(property)); err == nil {
 		return time.Duration(n) * time.Second
 	}
@@ -163,6 +167,25 @@ func custom(request string) func(*Step) {
 
 // handle invokes the function of a custom resource with an event.
 func (s *Step) handle(event string) error {
+	if !s.operation.Continues {
+		return s.invoke(event)
+	}
+	if token := s.text("ServiceToken"); strings.Contains(token, ":sns:") || placeholder.OccursIn(token) {
+		return apierr.BadRequest("The ServiceToken %s is not a function that Postern can run", token)
+	}
+	outer := s.ctx
+	limited, cancel := context.WithTimeout(outer, maxInvocation)
+	defer cancel()
+	s.ctx = limited
+	err := s.invoke(event)
+	s.ctx = outer
+	if limited.Err() != nil && outer.Err() == nil {
+		return apierr.BadRequest("The function of the custom resource did not finish within %.0f seconds", maxInvocation.Seconds())
+	}
+	return err
+}
+
+func (s *Step) invoke(event string) error {
 	said, err := s.call("lambda.Invoke", values{"FunctionName": s.values["ServiceToken"], "Payload": event})
 	if err != nil || said.Get("function_error") == "" {
 		return err

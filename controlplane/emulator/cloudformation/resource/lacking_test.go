@@ -103,7 +103,7 @@ func TestEveryTypeCanBeLeftOut(t *testing.T) {
 			s.values = values{}
 			s.name()
 			leaveOut(s, "a test")
-			if left := s.State(""); left.GetPhysicalId() == "" || !isLeftOut(left) {
+			if left := s.State(""); left.GetPhysicalId() == "" || !hasLeftOutMark(left) {
 				t.Errorf("%s: got the state %v, want a skipped resource with an ID", kind, left)
 			}
 		}

@@ -101,6 +101,10 @@ type Operation struct {
 	Skipped []string
 	// SkipsUnknown is true if resources that neither Postern nor another server can create are left out.
 	SkipsUnknown bool
+	// Continues is true if resources that fail here, but may work on AWS, are left out too. See abandon.go.
+	Continues bool
+	// LeftOut holds the left-out resources on which the step's resource depends.
+	LeftOut []*statev1.StackResource
 	// Unwanted, if not nil, reports whether the operation has been cancelled or has timed out.
 	Unwanted func() bool
 	// Remember, if not nil, saves the current value of a setting that a call is about to overwrite, so that
@@ -149,6 +153,12 @@ func (s *Step) Create(properties values) error {
 	if err == nil || IsUnavailable(err) {
 		return err
 	}
+	abandons := s.canAbandon(err)
+	if abandons && IsCustom(s.kind) {
+		// A Delete request would only fail in the same way.
+		s.abandon(err)
+		return nil
+	}
 	if s.wrote && s.physical != "" && (s.kind != NestedStack || !s.operation.DisableRollback) {
 		s.err = nil
 		s.calls = s.calls + undoCalls
@@ -157,6 +167,10 @@ func (s *Step) Create(properties values) error {
 		_ = s.remove()
 	}
 	s.takeBack()
+	if abandons {
+		s.abandon(err)
+		return nil
+	}
 	if s.canLeaveOut(err) {
 		s.err = nil
 		leaveOut(s, apierr.FromGRPC(err).Message)
@@ -188,6 +202,11 @@ func (s *Step) Update(from *State, properties values) error {
 	back := *s
 	back.old, back.values = s.values, maps.Clone(s.old)
 	err := s.update()
+	abandons := s.canAbandon(err)
+	if abandons && IsCustom(s.kind) {
+		s.abandon(err)
+		return nil
+	}
 	back.calls, back.undoing = s.calls+undoCalls, true
 	if err != nil && !IsUnavailable(err) && (!s.wrote || back.update() == nil) {
 		s.values = back.values
@@ -197,6 +216,11 @@ func (s *Step) Update(from *State, properties values) error {
 	}
 	if err != nil {
 		s.physical = cmp.Or(s.physical, from.GetPhysicalId())
+	}
+	if abandons {
+		// The resource exists, so only its change is left out.
+		s.noteAbandoned(err)
+		return nil
 	}
 	return err
 }
@@ -267,7 +291,7 @@ func Compare(kind string, from *State, properties values) Change {
 	c.Replaces = slices.ContainsFunc(c.Properties, func(name string) bool { return schema.Properties[name].Replaces == "yes" })
 	c.Replaces = c.Replaces || kind == healthCheck && replacesHealthCheck(old, now)
 	c.KeepsName = slices.Equal(schema.Identifier, []string{row.name}) && tree.Same(old[row.name], properties[row.name]) && !row.scoped
-	if isLeftOut(from) && !IsCustom(kind) {
+	if IsLeftOut(kind, from) {
 		// A skipped resource consists only of its name, so no other change replaces it.
 		c.Replaces = slices.Contains(c.Properties, row.name)
 	}

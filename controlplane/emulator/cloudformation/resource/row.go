@@ -19,6 +19,8 @@ type row struct {
 	longest int
 	// lower is true if names must be in lower case.
 	lower bool
+	// reserved is a prefix that names must not have. It ends in a hyphen.
+	reserved string
 	// scoped is true if names are unique only within a parent resource.
 	scoped bool
 	// iam is true if a stack with this type requires an IAM capability.

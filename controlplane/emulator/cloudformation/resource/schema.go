@@ -13,6 +13,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
+	"github.com/posternhq/postern/internal/aws/placeholder"
 )
 
 // types.json holds the schemas of the resource types in rows.go and of their nested structures.
@@ -137,6 +138,9 @@ func (t *typing) value(k kind, v any, path string) any {
 		return is
 	case (k.Name == "integer" || k.Name == "number") && notNumber == nil:
 		return json.Number(strings.TrimSuffix(word, ".0"))
+	case k.Name != "array" && k.Name != "ref" && k.Name != "map" && placeholder.OccursIn(word):
+		// The service call rejects the value, and the stack can then continue without the resource.
+		return word
 	case k.Name == "array":
 		// A single value counts as a list with one element.
 		out := slices.Clone(tree.List(v))

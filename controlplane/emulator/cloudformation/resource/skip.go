@@ -16,7 +16,13 @@ var leftOutRow = row{update: nothing, remove: nothing}
 // unsupported. The resource stays skipped even if a later version of Postern supports the type.
 const leftOutMark = "LeftOut"
 
-func isLeftOut(state *State) bool { return tree.Decode(state.GetAttributes())[leftOutMark] != nil }
+func hasLeftOutMark(state *State) bool { return tree.Decode(state.GetAttributes())[leftOutMark] != nil }
+
+// IsLeftOut reports whether a stack has skipped or abandoned a resource.
+func IsLeftOut(kind string, state *State) bool {
+	// The function of a custom resource can return an attribute with any name.
+	return hasLeftOutMark(state) && (!IsCustom(kind) || placeholder.OccursIn(state.GetPhysicalId()))
+}
 
 // leaveOut skips a resource of a foreign type, and invents its ID and ARN. Both contain the name that the
 // template gives the resource, so that a resource of that name on another server can take its place.
@@ -40,8 +46,7 @@ func leaveOut(s *Step, why string) {
 	}
 }
 
-// invented returns a made-up Fn::GetAtt value for a resource that the stack skipped because its type is
-// unsupported.
+// invented returns a made-up Fn::GetAtt value for a resource that the stack has left out.
 func invented(id string, state *State, attribute string) any {
 	arn, _ := tree.Text(tree.Decode(state.GetAttributes())["Arn"])
 	return placeholder.Attribute(attribute, id+"/"+state.GetPhysicalId(), arn)

@@ -75,7 +75,7 @@ func (s *Step) loadState(left *State) {
 	s.physical = left.GetPhysicalId()
 	s.attributes = tree.Merged(nil, tree.Decode(left.GetAttributes()))
 	s.values = tree.Decode(left.GetProperties())
-	if s.attributes[leftOutMark] != nil && !IsCustom(s.kind) {
+	if IsLeftOut(s.kind, left) {
 		s.row = leftOutRow
 	}
 	if s.isRemote() {
@@ -132,11 +132,18 @@ func (s *Step) ownName() string {
 		stack = stack[:min(len(stack), max(most/2, most-len(id)))]
 		id = id[:min(len(id), most-len(stack))]
 	}
-	if s.row.lower {
-		return strings.ToLower(stack + "-" + id + random)
+	name := stack + "-" + id + random
+	if s.row.reserved != "" && strings.HasPrefix(strings.ToLower(name), s.row.reserved) {
+		name = name[:len(s.row.reserved)-1] + strings.TrimLeft(name[len(s.row.reserved):], "-")
 	}
-	return stack + "-" + id + random
+	if s.row.lower {
+		// The name of a repository cannot contain two hyphens in a row.
+		return hyphens().ReplaceAllString(strings.ToLower(name), "-")
+	}
+	return name
 }
+
+var hyphens = pattern.Lazy(`--+`)
 
 // create creates the resource, and then updates it with the properties that the create operation does not
 // accept.

@@ -21,6 +21,9 @@ type Scope struct {
 	// Resolve returns an attribute of a resource, or the value of Ref if attribute is empty.
 	Resolve func(id, attribute string) (any, error)
 	Outside LookUp
+	// IsLeftOut, if not nil, reports whether the values of a resource are invented. leftOutRead counts the uses of such values.
+	IsLeftOut   func(id string) bool
+	leftOutRead int
 
 	// visit, if not nil, is called for each reference to a parameter or resource. References are then not
 	// resolved: they evaluate to tree.Unknown, as does everything computed from them.
@@ -208,6 +211,7 @@ func (s *Scope) call(name string, argument any) any {
 	if !known && !slices.Contains(outsideFunctions, name) {
 		return s.fail(unsupportedFunction(name))
 	}
+	readBefore := s.leftOutRead
 	value := s.value(argument)
 	if tree.HasUnknown(value) || s.err != nil || !known && s.Outside == nil {
 		return tree.Unknown{}
@@ -216,6 +220,9 @@ func (s *Scope) call(name string, argument any) any {
 		v, err := s.Outside(name, value)
 		s.fail(err)
 		return v
+	}
+	if result := ofPlaceholder(name, value, s.leftOutRead > readBefore); result != nil {
+		return result
 	}
 	if value = f.call(s, value); value == nil {
 		s.fail(templateError("%s", f.usage))
@@ -269,6 +276,9 @@ func (s *Scope) of(id, attribute string) any {
 	}
 	if s.Template.Resources[id] == nil {
 		return s.fail(badFormat("Unresolved resource dependencies [%s] in the Resources block of the template", id))
+	}
+	if s.IsLeftOut != nil && s.IsLeftOut(id) {
+		s.leftOutRead++
 	}
 	v, err := s.Resolve(id, attribute)
 	s.fail(err)
