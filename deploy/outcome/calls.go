@@ -9,6 +9,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/api/awshttp"
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/internal/aws/placeholder"
 	"github.com/posternhq/postern/internal/pattern"
 	"github.com/posternhq/postern/internal/projectcheck"
 	"github.com/posternhq/postern/internal/sandbox"
@@ -102,7 +103,7 @@ func (d *Deployment) failedCalls(hasFailedStack bool) []awshttp.Call {
 	d.Calls.mu.Lock()
 	var calls []awshttp.Call
 	for _, f := range d.Calls.failed {
-		if !d.isToleratedByTerraform(f) {
+		if !d.isToleratedByTerraform(f) && !d.isAbsorbed(f.Call) {
 			calls = append(calls, f.Call)
 		}
 	}
@@ -118,10 +119,15 @@ func (d *Deployment) failedCalls(hasFailedStack bool) []awshttp.Call {
 	calls = slices.DeleteFunc(calls, func(call awshttp.Call) bool { return !createsOrChanges(call) })
 	// Even a read explains the failure of a script, if no call has followed it. After a stack has failed, however, CDK
 	// asks further services for the cause.
-	if last.Err != nil && !hasFailedStack {
+	if last.Err != nil && !hasFailedStack && !d.isAbsorbed(last) {
 		return appendNew(calls, last)
 	}
 	return calls
+}
+
+// isAbsorbed reports whether Terraform has continued with a stand-in after a failed call.
+func (d *Deployment) isAbsorbed(call awshttp.Call) bool {
+	return slices.Contains(d.StandIns.Operations, call.Operation) && (isUnsupported(call) || placeholder.OccursIn(call.Err.Message))
 }
 
 // isToleratedByTerraform reports whether a call is unlikely to be the reason why terraform apply has failed. The provider

@@ -1,8 +1,8 @@
 // Package outcome finds out what a deployment command has not deployed to the temporary cluster of `postern check`.
 //
-// It has three sources: the calls that the cluster has refused, the events of stacks, and the resources that Terraform
-// still plans to create. Each omission has a subject that is the same in every run, so that accepting one failure does
-// not hide another.
+// It has four sources: the calls that the cluster has refused, the events of stacks, Terraform's stand-ins, and the
+// resources that Terraform still plans to create. Each omission has a subject that is the same in every run, so that
+// accepting one failure does not hide another.
 package outcome
 
 import (
@@ -23,6 +23,7 @@ type Deployment struct {
 	ExitCode int
 	// FailedApplies lists the calls of terraform apply that have failed, even if a script has ignored that.
 	FailedApplies []sandbox.FailedApply
+	StandIns      sandbox.StandIns
 	Calls         *Calls
 	View          *state.View
 	// AllowsSkipping is true if the user has asked stacks to skip what Postern lacks.
@@ -36,7 +37,8 @@ func (d *Deployment) Omissions() []projectcheck.Omission {
 	all := readStacks(d.View)
 	ofStacks := all.ofFailures()
 	calls := d.failedCalls(len(ofStacks) > 0)
-	return slices.Concat(d.ofCalls(calls), ofStacks, all.ofAbandoning(), d.ofSkipping(all), d.ofTerraform(calls), d.ofCommand())
+	return slices.Concat(d.ofCalls(calls), ofStacks, all.ofAbandoning(), d.ofSkipping(all),
+		d.ofStandIns(), d.ofTerraform(calls), d.ofCommand())
 }
 
 const (

@@ -35,22 +35,9 @@ func IsTerraform(program string) bool {
 
 // FailedApplies returns the failures that the shims have recorded. A script may have ignored them.
 func (s *Sandbox) FailedApplies() ([]FailedApply, error) {
-	entries, err := os.ReadDir(s.path("applies"))
-	if err != nil {
-		return nil, err
-	}
-	all := make([]FailedApply, len(entries))
-	for i, entry := range entries {
-		text, err := os.ReadFile(s.path("applies", entry.Name()))
-		if err != nil {
-			return nil, err
-		}
-		if err := json.Unmarshal(text, &all[i]); err != nil {
-			return nil, fmt.Errorf("read the record of a failed apply: %w", err)
-		}
-	}
+	all, err := readRecords[FailedApply](s.path("applies"))
 	slices.SortFunc(all, func(a, b FailedApply) int { return strings.Compare(a.Dir, b.Dir) })
-	return all, nil
+	return all, err
 }
 
 // recordFailure writes a FailedApply to a file. Terraform does not name the resources that it skips after an error,

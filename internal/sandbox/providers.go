@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -48,20 +49,28 @@ func (t *terraform) checkProviders(ctx context.Context) error {
 	return nil
 }
 
-// prepareModules prepares the root module and all modules that it calls.
-func (t *terraform) prepareModules(ctx context.Context) error {
-	var manifest struct{ Modules []struct{ Dir string } }
+// moduleDirectories maps the keys of module calls, such as "network.subnets", to directories. The root's key is empty.
+func (t *terraform) moduleDirectories() (map[string]string, error) {
+	var manifest struct{ Modules []struct{ Key, Dir string } }
 	if text, err := os.ReadFile(filepath.Join(t.dir, ".terraform", "modules", "modules.json")); err == nil {
 		if err := json.Unmarshal(text, &manifest); err != nil {
-			return fmt.Errorf("read Terraform's list of modules: %w", err)
+			return nil, fmt.Errorf("read Terraform's list of modules: %w", err)
 		}
 	}
-	dirs := []string{t.dir}
-	for _, module := range manifest.Modules {
-		dirs = append(dirs, resolve(absolute(t.dir, module.Dir)))
+	dirs := map[string]string{"": t.dir}
+	for _, m := range manifest.Modules {
+		dirs[m.Key] = resolve(absolute(t.dir, m.Dir))
 	}
-	slices.Sort(dirs)
-	for _, dir := range slices.Compact(dirs) {
+	return dirs, nil
+}
+
+// prepareModules prepares the root module and all modules that it calls.
+func (t *terraform) prepareModules(ctx context.Context) error {
+	dirs, err := t.moduleDirectories()
+	if err != nil {
+		return err
+	}
+	for _, dir := range slices.Compact(slices.Sorted(maps.Values(dirs))) {
 		if err := t.prepareModule(ctx, dir); err != nil {
 			return err
 		}

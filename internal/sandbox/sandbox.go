@@ -47,6 +47,8 @@ type Config struct {
 	AllowedHosts []string
 	// ProxyOnly turns the interception of connections off.
 	ProxyOnly bool
+	// UsesStandIns lets Terraform continue past the resources that Postern lacks.
+	UsesStandIns bool
 	// Log receives notes for the user.
 	Log io.Writer
 }
@@ -70,6 +72,8 @@ type layout struct {
 	Project, Copy    string
 	Endpoint         string
 	AllowedProviders []string
+	Shim             []string
+	UsesStandIns     bool
 	// Account and Region are those of Config.
 	Account, Region string
 	// Home is the user's home directory, or "".
@@ -108,6 +112,8 @@ func New(ctx context.Context, config Config) (*Sandbox, error) {
 	s.Account = config.Account
 	s.Region = config.Region
 	s.AllowedProviders = config.AllowedProviders
+	s.Shim = config.Shim
+	s.UsesStandIns = config.UsesStandIns
 	s.dir = rebase(dir, project, s.Copy)
 	if err := s.fill(ctx, user); err != nil {
 		return nil, errors.Join(err, s.Remove())
@@ -116,7 +122,7 @@ func New(ctx context.Context, config Config) (*Sandbox, error) {
 }
 
 func (s *Sandbox) fill(ctx context.Context, user environment) (err error) {
-	for _, name := range []string{"applies", "bin", "home/.aws", "marks", "problems", "project", "tmp"} {
+	for _, name := range []string{"applies", "bin", "home/.aws", "marks", "problems", "project", "stand-ins", "states", "tmp"} {
 		if err := os.MkdirAll(s.path(name), 0o700); err != nil {
 			return err
 		}

@@ -42,8 +42,8 @@ func toolName(program string) string {
 	return strings.TrimSuffix(strings.TrimSuffix(filepath.Base(program), movedSuffix), ".exe")
 }
 
-func (s *Sandbox) shimCommand(program string) []string {
-	return append(slices.Clone(s.config.Shim), s.path("layout.json"), program)
+func (l *layout) shimCommand(program string) []string {
+	return append(slices.Clone(l.Shim), l.path("layout.json"), program)
 }
 
 func (s *Sandbox) installShims() error {
@@ -89,6 +89,9 @@ func RunShim(ctx context.Context, args []string, run func(*exec.Cmd) error) erro
 	if len(args) < 2 {
 		return errors.New("only postern check runs this command")
 	}
+	if args[1] == providerWord && len(args) > 2 {
+		return serveProxy(ctx, args[2])
+	}
 	text, err := os.ReadFile(args[0])
 	if err != nil {
 		return fmt.Errorf("postern check has exited: %w", err)
@@ -112,9 +115,14 @@ func RunShim(ctx context.Context, args []string, run func(*exec.Cmd) error) erro
 		call = &terraform{layout: l, program: program, env: env, dir: dir, run: run}
 	}
 	if err := call.prepare(ctx, args[2:]); err != nil {
-		return errors.Join(err, writeFile(l.record("problems", "refusal"), err.Error()))
+		return l.refuse(err)
 	}
 	return call.execute(ctx)
+}
+
+// refuse records an error that ends the check without a verdict.
+func (l *layout) refuse(err error) error {
+	return errors.Join(err, writeFile(l.record("problems", "refusal"), err.Error()))
 }
 
 // lock waits until no other shim holds the lock with a name.
@@ -132,6 +140,25 @@ func (l *layout) lock(ctx context.Context, name string) (unlock func(), err erro
 // record returns the name of a file in which shims store a fact for each other.
 func (l *layout) record(dir, key string) string {
 	return l.path(dir, fmt.Sprintf("%x", sha256.Sum256([]byte(key))))
+}
+
+// readRecords decodes the JSON files that shims have stored in a directory.
+func readRecords[T any](dir string) ([]T, error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, err
+	}
+	all := make([]T, len(entries))
+	for i, entry := range entries {
+		text, err := os.ReadFile(filepath.Join(dir, entry.Name()))
+		if err != nil {
+			return nil, err
+		}
+		if err := json.Unmarshal(text, &all[i]); err != nil {
+			return nil, fmt.Errorf("read a record in %s: %w", dir, err)
+		}
+	}
+	return all, nil
 }
 
 // firstProblem returns a refusal that a shim has recorded.

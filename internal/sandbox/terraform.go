@@ -27,6 +27,8 @@ type terraform struct {
 	args    []string
 	// dataDir is the directory in which the user's Terraform stores providers and modules.
 	dataDir string
+	// hasProxy is true if the call can create stand-ins.
+	hasProxy bool
 }
 
 var (
@@ -84,7 +86,10 @@ func (t *terraform) prepare(ctx context.Context, args []string) error {
 	if err := t.checkProviders(ctx); err != nil {
 		return err
 	}
-	return t.prepareModules(ctx)
+	if err := t.prepareModules(ctx); err != nil {
+		return err
+	}
+	return t.installProxy()
 }
 
 // parse finds the directory and the subcommand, and drops the settings of the real backend.
@@ -171,7 +176,7 @@ func (t *terraform) prepareEnvironment(ctx context.Context) error {
 func (t *terraform) importProfiles(ctx context.Context, file string) error {
 	file = absolute(t.dir, file)
 	if !exists(file) {
-		// The copy lacks directories named .aws.
+		// The copy lacks the settings in directories named .aws.
 		file = t.original(file)
 	}
 	return t.addProfiles(ctx, t.readProfiles(environment{"AWS_CONFIG_FILE": file, "AWS_SHARED_CREDENTIALS_FILE": os.DevNull}))
@@ -300,6 +305,12 @@ func (t *terraform) execute(ctx context.Context) error {
 	process.Stdin = os.Stdin
 	process.Stdout = os.Stdout
 	err := t.run(process)
+	if t.hasProxy {
+		// A stand-in that is not reported could cause an unfounded pass.
+		if err := t.recordStandIns(); err != nil {
+			return t.refuse(fmt.Errorf("find the stand-ins in the state of %s: %w", t.original(t.dir), err))
+		}
+	}
 	switch failure := t.record("applies", t.dir); {
 	case t.command == "init" && err == nil:
 		return writeFile(t.record("marks", "init "+t.dir), "")

@@ -35,7 +35,7 @@ type deployFlags struct {
 	Keep          bool     `env:"-" help:"Keep the temporary cluster running after the report until Ctrl-C, and print commands that examine it."`
 	Account       account  `embed:""`
 	cli.OtherServicesFlags
-	SkipUnknown     *bool    `help:"Let CloudFormation stacks skip the AWS resource types that Postern does not implement, without a doubt. With --skip-unknown=false, such stacks are refused."`
+	SkipUnknown     *bool    `help:"Let stacks and Terraform continue past the resources that Postern lacks, as they do by default. With --skip-unknown=false, such resources fail."`
 	ResourcesPerAPI *uint32  `name:"resources-per-api" help:"As for postern dev." placeholder:"N"`
 	Organization    []string `sep:"none" help:"As for postern dev." placeholder:"ACCOUNT=PATH"`
 	Function        []string `sep:"none" help:"As for postern dev." placeholder:"FUNCTION=URL"`
@@ -202,7 +202,8 @@ func (c *Command) deploy(ctx context.Context, g *cli.Globals, endpoint string, d
 		Command: c.Deploy[1:], Dir: dir, Project: c.DeployFlags.Project, Environment: os.Environ(), Endpoint: endpoint,
 		Shim: []string{self, ShimWord}, AllowedProviders: c.DeployFlags.AllowProvider, Log: g.Stderr,
 		AllowedHosts: c.DeployFlags.AllowHost, ProxyOnly: c.DeployFlags.Proxy,
-		Account: c.DeployFlags.Account.place().Account, Region: c.DeployFlags.Account.place().Region,
+		UsesStandIns: c.DeployFlags.SkipUnknown == nil || *c.DeployFlags.SkipUnknown,
+		Account:      c.DeployFlags.Account.place().Account, Region: c.DeployFlags.Account.place().Region,
 	})
 	if err != nil {
 		return err
@@ -227,6 +228,9 @@ func (c *Command) deploy(ctx context.Context, g *cli.Globals, endpoint string, d
 	if code, exited := errors.AsType[cli.ExitCode](err); exited {
 		deployment.ExitCode = int(code)
 	} else if err != nil {
+		return err
+	}
+	if deployment.StandIns, err = box.StandIns(); err != nil {
 		return err
 	}
 	deployment.FailedApplies, err = box.FailedApplies()

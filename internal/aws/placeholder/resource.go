@@ -54,15 +54,22 @@ type Resource struct {
 	Seed string
 }
 
+func (r Resource) format() format {
+	for _, known := range formats {
+		if r.Type == known.cloudFormation || r.Type == known.terraform {
+			return known
+		}
+	}
+	return format{}
+}
+
+// HasFormat reports whether the formats of the type's identifiers are known.
+func (r Resource) HasFormat() bool { return r.format() != format{} }
+
 // Identifiers returns the resource's ID, which is its Ref in CloudFormation, and its ARN. They have the formats that
 // AWS uses, and contain Mark only if the name does.
 func (r Resource) Identifiers() (id, arn string) {
-	var f format
-	for _, known := range formats {
-		if r.Type == known.cloudFormation || r.Type == known.terraform {
-			f = known
-		}
-	}
+	f := r.format()
 	random := uuid.NewSHA1(uuid.Nil, []byte(r.Seed)).String()
 	digits := strings.ReplaceAll(random, "-", "")
 	parts := strings.NewReplacer("{uuid}", random, "{word}", digits[:16], "{short}", digits[:9],

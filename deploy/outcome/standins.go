@@ -1,0 +1,115 @@
+package outcome
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/posternhq/postern/internal/pattern"
+	"github.com/posternhq/postern/internal/projectcheck"
+	"github.com/posternhq/postern/internal/sandbox"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+)
+
+var (
+	// pointerType matches the parts of a path that lead nowhere else if their target is a stand-in.
+	pointerType = pattern.Lazy(`^aws_(route53_record|a?lb_target_group_attachment|apigatewayv2_api_mapping|acm_certificate_validation)$`)
+	// accessoryType matches the types that are named like parts of a path, but that no request passes.
+	accessoryType = pattern.Lazy(`query_log|dnssec|key_signing|documentation|notification|_ipam|^aws_route53domains_`)
+)
+
+// ofStandIns returns one omission for each address that has stand-ins, or whose made-up arguments could decide a request.
+func (d *Deployment) ofStandIns() (all []projectcheck.Omission) {
+	instances := map[string][]sandbox.StandIn{}
+	for _, s := range d.StandIns.Resources {
+		instances[s.Address] = append(instances[s.Address], s)
+	}
+	for _, address := range slices.Sorted(maps.Keys(instances)) {
+		all = append(all, describeStandIn(instances[address]))
+	}
+	for _, r := range d.StandIns.Dependents {
+		if i := slices.IndexFunc(r.Inputs, func(in sandbox.Input) bool { return couldDecide(r, in) }); i >= 0 {
+			all = append(all, describeDependent(r, r.Inputs[i]))
+		}
+	}
+	return all
+}
+
+func describeStandIn(instances []sandbox.StandIn) projectcheck.Omission {
+	s := instances[0]
+	var arguments []string
+	for _, instance := range instances {
+		arguments = append(arguments, instance.Arguments)
+		if instance.IsUnsupported {
+			s = instance
+		}
+	}
+	effect := effectOfTerraformType(s.Type)
+	isOfPath := effect == projectcheck.Interrupts && !accessoryType().MatchString(s.Type) ||
+		s.Type == "aws_lambda_function" || s.Type == "aws_instance"
+	return projectcheck.Omission{
+		Subject:     s.Address,
+		Cause:       fmt.Sprintf("Terraform has continued with a stand-in after this error: %s.", asClause(s.Reason)),
+		Fix:         acceptIfUnrelated,
+		Effect:      effect,
+		IsBystander: !isOfPath || !s.IsUnsupported && pointerType().MatchString(s.Type),
+		StandIn:     &adminv1.StandIn{Subject: s.Address, Type: s.Type, Arguments: "[" + strings.Join(arguments, ",") + "]"},
+	}
+}
+
+var (
+	// identifier matches the attributes that only name a stand-in. A trace recognizes them where they matter.
+	identifier = pattern.Lazy(`(^|_)(arn|id|name|url|uri|endpoint|domain|distribution)$`)
+	// accessArgument matches the arguments of APIs, functions and roles that decide who can call.
+	accessArgument = pattern.Lazy(`^(count|for_each|authorization|api_key_required|disable_execute_api_endpoint|role|` +
+		`endpoint_configuration|vpc_config|subnet_id|vpc_security_group_ids|principal|source_arn|permissions_boundary)$|policy`)
+	// inertArgument matches the arguments of network resources that decide nothing.
+	inertArgument = pattern.Lazy(`^(tags|description|comment|access_logs|connection_logs|private_key|certificate_.*)$`)
+	// locatableType matches the types whose attributes show the cluster whether they are on the way to an API.
+	locatableType = pattern.Lazy(`^aws_(api_gateway_|iam_|a?lb|route|vpc_endpoint)|security_group|network_acl|prefix_list`)
+)
+
+// couldDecide reports whether a made-up value could change who can call an API.
+func couldDecide(r sandbox.Dependent, in sandbox.Input) bool {
+	effect := effectOfTerraformType(r.Type)
+	isOfAPI := strings.HasPrefix(r.Type, "aws_api_gateway_")
+	switch {
+	case effect == projectcheck.Unrelated:
+		return false
+	case isOfAPI && in.Argument == "policy":
+		return true
+	case identifier().MatchString(in.Attribute) && !in.IsScrambled:
+		return false
+	case isOfAPI && in.Argument == "body":
+		return strings.Contains(fmt.Sprint(r.Instances), "x-amazon-apigateway-policy")
+	case isOfAPI || effect == projectcheck.MayMatter:
+		return accessArgument().MatchString(in.Argument)
+	}
+	return !inertArgument().MatchString(in.Argument)
+}
+
+// peerAttributes refer from a security group or its rule to resources that the rule does not govern.
+var peerAttributes = []string{"vpc_id", "ingress", "egress", "source_security_group_id", "referenced_security_group_id"}
+
+func describeDependent(r sandbox.Dependent, in sandbox.Input) projectcheck.Omission {
+	var instances []map[string]any
+	for _, attributes := range r.Instances {
+		if strings.Contains(r.Type, "security_group") {
+			attributes = maps.Clone(attributes)
+			maps.DeleteFunc(attributes, func(name string, _ any) bool { return slices.Contains(peerAttributes, name) })
+		}
+		instances = append(instances, attributes)
+	}
+	// The attributes were decoded from JSON.
+	arguments, _ := json.Marshal(instances)
+	return projectcheck.Omission{
+		Subject:     r.Address,
+		Cause:       fmt.Sprintf("Its argument %s depends on %s.%s, which the check has made up.", in.Argument, in.StandIn, in.Attribute),
+		Fix:         "Pass the real value in a variable. " + acceptIfUnrelated,
+		Effect:      projectcheck.Interrupts,
+		IsBystander: len(instances) > 0 && locatableType().MatchString(r.Type),
+		StandIn:     &adminv1.StandIn{Subject: r.Address, Type: r.Type, Arguments: string(arguments)},
+	}
+}
