@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/posternhq/postern/internal/display/wording"
+	"github.com/posternhq/postern/internal/pattern"
 )
 
 // isTooWide reports whether a directory is the root, or contains the home directory.
@@ -50,8 +51,10 @@ func findProject(dir, given, home string) (string, error) {
 
 func (s *Sandbox) copyProject(ctx context.Context, c *copier) error {
 	usesAssembly := slices.ContainsFunc(s.command, func(word string) bool { return strings.Contains(word, "cdk.out") })
-	c.skip = func(name string) bool {
-		return isState(name) || name == ".terraform" || name == ".terragrunt-cache" || name == ".aws" || name == "cdk.out" && !usesAssembly
+	c.skip = func(path string) bool {
+		name := filepath.Base(path)
+		return isState(name) || name == ".terraform" || name == ".terragrunt-cache" || name == "cdk.out" && !usesAssembly ||
+			s.mayHoldCredentials(path)
 	}
 	if err := c.add(ctx, s.Project, s.Copy); err != nil {
 		return err
@@ -66,6 +69,19 @@ func (s *Sandbox) copyProject(ctx context.Context, c *copier) error {
 		fmt.Fprintf(c.log, "AWS keys were replaced in %s of the copy.\n", wording.Counted(edited, "file"))
 	}
 	return s.hookPackages(c.entries)
+}
+
+// awsToolFile matches the names under which AWS's tools and their users store settings, keys and tokens in .aws.
+var awsToolFile = pattern.Lazy(`(?i)^(config($|[._~-])|(cli|sso|login|boto|amazonq)$)|cred|cache|token|session|\.(csv|pem|key|ini)$`)
+
+// mayHoldCredentials reports whether a path is a directory .aws that is not the project's own, or is a file of AWS's
+// tools in such a directory. Projects also keep deployment files there, such as task-definition.json.
+func (l *layout) mayHoldCredentials(path string) bool {
+	if filepath.Base(path) == ".aws" {
+		return !contains(l.Project, path) || resolve(path) != path
+	}
+	_, below, found := strings.Cut(filepath.ToSlash(strings.TrimPrefix(path, l.Project)), "/.aws/")
+	return found && contains(l.Project, path) && awsToolFile().MatchString(below)
 }
 
 // isState reports whether a file or a directory is named like Terraform's state, its backups or its workspaces.

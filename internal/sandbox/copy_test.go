@@ -63,6 +63,24 @@ func TestWritesStayInTheCopy(t *testing.T) {
 	}
 }
 
+func TestCopyOfAWSDirectory(t *testing.T) {
+	files := map[string]string{
+		".aws/task-definition.json": "copied", "app/.aws/prod/appspec.yml": "copied",
+		".aws/config": "", ".aws/credentials": "", ".aws/credentials.bak": "", ".aws/sso/cache/a.json": "", "app/.aws/keys.csv": "",
+	}
+	project := writeTree(t, files)
+	if err := os.Symlink(writeTree(t, map[string]string{"a.json": ""}), filepath.Join(project, ".aws", ".aws")); err != nil {
+		t.Skip(err)
+	}
+	files[".aws/.aws/a.json"] = ""
+	s := newSandbox(t, project, "HOME="+t.TempDir())
+	for name, content := range files {
+		if got := exists(filepath.Join(s.dir, name)); got != (content == "copied") {
+			t.Errorf("%s: copied is %v", name, got)
+		}
+	}
+}
+
 func TestTrimKeepsTheWorkingDirectorysPackages(t *testing.T) {
 	l := &layout{Project: writeTree(t, nil)}
 	c := l.newCopier(io.Discard, findSecrets(nil))

@@ -23,8 +23,8 @@ type copier struct {
 	secrets secrets
 	// profiles contains the accounts for the keys that are replaced. It may be nil.
 	profiles profiles
-	// skip selects the names to leave out. It may be nil.
-	skip func(name string) bool
+	// skip selects the paths to leave out. It may be nil.
+	skip func(path string) bool
 	// isVerbatim keeps contents and the targets of links. Terraform's providers have checksums, and link to a cache.
 	isVerbatim bool
 
@@ -74,7 +74,7 @@ func (l *layout) original(path string) string {
 
 // add lists a file or a tree.
 func (c *copier) add(ctx context.Context, from, to string) error {
-	if c.listed[to] || from == c.Root || c.skip != nil && from != c.Project && c.skip(filepath.Base(from)) {
+	if c.listed[to] || from == c.Root || c.skip != nil && from != c.Project && c.skip(from) {
 		return nil
 	}
 	if err := ctx.Err(); err != nil {

@@ -277,7 +277,7 @@ func (t *terraform) copyData(ctx context.Context, from, to string) error {
 		return nil
 	}
 	c := t.newCopier(os.Stderr, findSecrets(t.env))
-	c.skip = func(name string) bool { return name == ".git" || isState(name) }
+	c.skip = func(path string) bool { return filepath.Base(path) == ".git" || isState(filepath.Base(path)) }
 	c.isVerbatim = filepath.Base(to) == "providers"
 	if err := c.add(ctx, from, to); err != nil {
 		return err
