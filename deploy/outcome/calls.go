@@ -9,7 +9,6 @@ import (
 
 	"github.com/posternhq/postern/controlplane/api/awshttp"
 	"github.com/posternhq/postern/controlplane/apierr"
-	"github.com/posternhq/postern/internal/aws/placeholder"
 	"github.com/posternhq/postern/internal/pattern"
 	"github.com/posternhq/postern/internal/projectcheck"
 	"github.com/posternhq/postern/internal/sandbox"
@@ -127,7 +126,8 @@ func (d *Deployment) failedCalls(hasFailedStack bool) []awshttp.Call {
 
 // isAbsorbed reports whether Terraform has continued with a stand-in after a failed call.
 func (d *Deployment) isAbsorbed(call awshttp.Call) bool {
-	return slices.Contains(d.StandIns.Operations, call.Operation) && (isUnsupported(call) || placeholder.OccursIn(call.Err.Message))
+	quotesCall := func(absorbed string) bool { return strings.Contains(absorbed, call.Err.Message) }
+	return call.Err.Message != "" && slices.ContainsFunc(d.StandIns.Errors, quotesCall)
 }
 
 // isToleratedByTerraform reports whether a call is unlikely to be the reason why terraform apply has failed. The provider

@@ -51,7 +51,7 @@ func describeStandIn(instances []sandbox.StandIn) projectcheck.Omission {
 		s.Type == "aws_lambda_function" || s.Type == "aws_instance"
 	return projectcheck.Omission{
 		Subject:     s.Address,
-		Cause:       fmt.Sprintf("Terraform has continued with a stand-in after this error: %s.", asClause(s.Reason)),
+		Cause:       fmt.Sprintf("%s has a stand-in: %s.", s.Address, asClause(strings.Join(s.Errors, " "))),
 		Fix:         acceptIfUnrelated,
 		Effect:      effect,
 		IsBystander: !isOfPath || !s.IsUnsupported && pointerType().MatchString(s.Type),
@@ -106,7 +106,7 @@ func describeDependent(r sandbox.Dependent, in sandbox.Input) projectcheck.Omiss
 	arguments, _ := json.Marshal(instances)
 	return projectcheck.Omission{
 		Subject:     r.Address,
-		Cause:       fmt.Sprintf("Its argument %s depends on %s.%s, which the check has made up.", in.Argument, in.StandIn, in.Attribute),
+		Cause:       fmt.Sprintf("%s.%s depends on %s.%s, which is made up.", r.Address, in.Argument, in.StandIn, in.Attribute),
 		Fix:         "Pass the real value in a variable. " + acceptIfUnrelated,
 		Effect:      projectcheck.Interrupts,
 		IsBystander: len(instances) > 0 && locatableType().MatchString(r.Type),

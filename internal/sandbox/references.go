@@ -133,7 +133,20 @@ type use struct {
 type passage struct{ isScrambled, isDecoded bool }
 
 // scramblingFunction matches the functions whose result may lack the mark of their argument.
-var scramblingFunction = pattern.Lazy(`^(md5|sha|base64|textencode|bcrypt|uuidv5|substr|strrev)`)
+var scramblingFunction = pattern.Lazy(`^(md5|sha|base64|textencode|bcrypt|uuidv5|substr|strrev|startswith|endswith|(str)?contains)`)
+
+// scrambles reports whether an expression depends on the content of a string, but drops its mark.
+func scrambles(e hclsyntax.Expression) bool {
+	switch e := e.(type) {
+	case *hclsyntax.FunctionCallExpr:
+		return scramblingFunction().MatchString(e.Name)
+	case *hclsyntax.BinaryOpExpr:
+		// A comparison with null or "" has the same result for a real identifier.
+		isEmpty := func(side hcl.Expression) bool { return len(side.Variables()) == 0 && evaluate(side, nil) == "" }
+		return (e.Op == hclsyntax.OpEqual || e.Op == hclsyntax.OpNotEqual) && !isEmpty(e.LHS) && !isEmpty(e.RHS)
+	}
+	return false
+}
 
 // originsOf follows the references of an argument.
 func (d *definition) originsOf(argument string) *origins {
@@ -189,6 +202,11 @@ func (o *origins) followExpression(d *definition, e hcl.Expression, path []strin
 		// The visitor returns no diagnostics.
 		_ = hclsyntax.VisitAll(e, func(node hclsyntax.Node) hcl.Diagnostics {
 			o.inspect(node, &p)
+			if part, ok := node.(hclsyntax.Expression); ok && scrambles(part) {
+				for _, reference := range part.Variables() {
+					o.followReference(d, namesIn(reference), passage{isScrambled: true})
+				}
+			}
 			return nil
 		})
 	}
@@ -209,7 +227,6 @@ func (o *origins) inspect(node hclsyntax.Node, p *passage) {
 			o.selectNames(names[1:]...)
 		}
 	case *hclsyntax.FunctionCallExpr:
-		p.isScrambled = p.isScrambled || scramblingFunction().MatchString(node.Name)
 		p.isDecoded = p.isDecoded || node.Name == "jsondecode"
 		if node.Name == "lookup" && len(node.Args) > 1 {
 			o.selectNames(evaluate(node.Args[1], nil))

@@ -91,8 +91,8 @@ func (t *terraform) loadConfiguration() (c configuration, err error) {
 type StandIns struct {
 	Resources  []StandIn
 	Dependents []Dependent
-	// Operations lists the operations of AWS whose failure a stand-in has absorbed.
-	Operations []string
+	// Errors lists the errors that any stand-in has absorbed, even if it was destroyed later.
+	Errors []string
 }
 
 // StandIn is an instance of a resource or a data source that exists only in Terraform's state.
@@ -113,7 +113,7 @@ type Dependent struct {
 // Input is a made-up attribute of a stand-in that reaches an argument.
 type Input struct {
 	Argument, StandIn, Attribute string
-	// IsScrambled is true if the value passes a function such as sha256.
+	// IsScrambled is true if the value passes a comparison, or a function such as sha256.
 	IsScrambled bool
 }
 
@@ -124,7 +124,7 @@ func (s *Sandbox) StandIns() (all StandIns, err error) {
 		return all, err
 	}
 	for _, r := range records {
-		all.Operations = append(all.Operations, r.Operations...)
+		all.Errors = append(all.Errors, r.Errors...)
 	}
 	states, err := readRecords[StandIns](s.path("states"))
 	for _, state := range states {

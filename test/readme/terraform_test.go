@@ -15,14 +15,18 @@ import (
 // generatedID matches the IDs that differ from cluster to cluster.
 var generatedID = regexp.MustCompile(`sg-[0-9a-f]+|https://[0-9a-z]+`)
 
-// TestTerraform checks the configuration of the Terraform guide with the real provider. The command must print the
-// finding that the guide and the README show.
-func TestTerraform(t *testing.T) {
-	const guide = "../../docs/guides/terraform.md"
+const terraformGuide = "../../docs/guides/terraform.md"
+
+// checkTerraformGuide runs the guide's command on the guide's project with further blocks.
+func checkTerraformGuide(t *testing.T, blocks string) (output string, exitCode int) {
+	t.Helper()
 	terraform, initArgs := optional.Terraform(t)
 	project := t.TempDir()
-	for name, mark := range map[string]string{"main.tf": "hcl main.tf", "account.json": "json account.json"} {
-		if err := os.WriteFile(filepath.Join(project, name), []byte(marked(t, guide, mark)), 0o600); err != nil {
+	for name, text := range map[string]string{
+		"main.tf":      marked(t, terraformGuide, "hcl main.tf") + blocks,
+		"account.json": marked(t, terraformGuide, "json account.json"),
+	} {
+		if err := os.WriteFile(filepath.Join(project, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -30,17 +34,27 @@ func TestTerraform(t *testing.T) {
 	install(t, binary)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	words := strings.Fields(strings.Replace(marked(t, guide, "sh terraform"), "terraform", filepath.Base(terraform), 1))
+	words := strings.Fields(strings.Replace(marked(t, terraformGuide, "sh terraform"), "terraform", filepath.Base(terraform), 1))
 	cmd := exec.CommandContext(ctx, binary, words[1:]...)
 	cmd.Dir = project
 	// A fifth of Terraform's time is the collection of the schema's garbage, which GOGC reduces.
 	cmd.Env = append(os.Environ(), "CHECKPOINT_DISABLE=1", "GOGC=400", "TF_CLI_ARGS_init="+strings.Join(initArgs, " "))
 	out, err := cmd.CombinedOutput()
-	if cmd.ProcessState.ExitCode() != 1 {
-		t.Fatalf("postern check: %v, want exit code 1\n%s", err, out)
+	if cmd.ProcessState == nil {
+		t.Fatal(err)
 	}
-	printed := generatedID.ReplaceAllString(string(out), "ID")
-	for _, document := range []string{guide, "../../README.md"} {
+	return string(out), cmd.ProcessState.ExitCode()
+}
+
+// TestTerraform checks the configuration of the Terraform guide with the real provider. The command must print the
+// finding that the guide and the README show.
+func TestTerraform(t *testing.T) {
+	out, code := checkTerraformGuide(t, "")
+	if code != 1 {
+		t.Fatalf("got exit code %d, want 1\n%s", code, out)
+	}
+	printed := generatedID.ReplaceAllString(out, "ID")
+	for _, document := range []string{terraformGuide, "../../README.md"} {
 		if want := generatedID.ReplaceAllString(marked(t, document, "text finding"), "ID"); !strings.Contains(printed, want) {
 			t.Errorf("%s shows\n%s\nbut the command printed\n%s", document, want, printed)
 		}

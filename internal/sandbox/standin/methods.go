@@ -117,8 +117,9 @@ func (p *proxy) readData(ctx context.Context, method string, request message) (m
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range s.computed {
-		if state[name] == nil {
+	// Some data sources return an ID or a name that their schema does not declare as computed.
+	for _, name := range append(s.computed, "id", "name") {
+		if value, exists := state[name]; exists && value == nil {
 			state[name] = unknown
 		}
 	}

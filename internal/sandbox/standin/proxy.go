@@ -62,7 +62,7 @@ func Serve(ctx context.Context, config Config, stdout io.Writer) error {
 		return fmt.Errorf("read the handshake of %s: %w", config.Provider, errors.Join(err, process.Wait()))
 	}
 	p := &proxy{Config: config, stop: stop}
-	p.schemas = sync.OnceValues(func() (message, error) { return p.call(ctx, methodSchema, nil) })
+	p.schemas = sync.OnceValues(func() (message, error) { return p.loadSchemas(ctx) })
 	// If the proxy cannot run, Terraform connects to the provider itself, and gets no stand-ins.
 	if own, err := p.listen(ctx, handshake); err == nil {
 		handshake = own
@@ -120,6 +120,8 @@ func (p *proxy) handle(_ any, stream grpc.ServerStream) error {
 	switch method {
 	case methodValidate, methodValidateData:
 		respond = p.validate
+	case methodSchema:
+		respond = p.shareSchemas
 	case methodRead:
 		respond = p.read
 	case methodPlan:

@@ -1,6 +1,7 @@
 package standin
 
 import (
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -25,9 +26,8 @@ type Record struct {
 	ARN string
 	// MadeUp lists the attributes that contain made-up values.
 	MadeUp []string
-	// Operations lists the operations of AWS that have failed, and Reason is the last error.
-	Operations []string
-	Reason     string
+	// Errors lists the errors that the stand-in has absorbed.
+	Errors []string
 	// IsUnsupported is true if Postern lacks the resource, and false if it has only rejected a made-up argument.
 	IsUnsupported bool
 }
@@ -83,16 +83,21 @@ func readRecord(name string) (*Record, error) {
 	return r, json.Unmarshal(text, r)
 }
 
-// save writes a record atomically, because other proxies may be reading.
 func (s Store) save(r *Record, state object) error {
-	file, err := os.CreateTemp(string(s), "")
+	text, err := json.Marshal(r)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(json.NewEncoder(file).Encode(r), file.Close()); err != nil {
+	return writeAtomically(s.fileOf(r.Type, state), text)
+}
+
+// writeAtomically replaces a file that other proxies may be reading or writing.
+func writeAtomically(name string, content []byte) error {
+	temporary := name + rand.Text()
+	if err := os.WriteFile(temporary, content, 0o600); err != nil {
 		return err
 	}
-	return os.Rename(file.Name(), s.fileOf(r.Type, state))
+	return os.Rename(temporary, name)
 }
 
 // asJSON returns the arguments that are set.

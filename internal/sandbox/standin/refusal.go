@@ -2,18 +2,20 @@ package standin
 
 import (
 	"fmt"
-	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/posternhq/postern/internal/aws/placeholder"
 	"github.com/posternhq/postern/internal/pattern"
 )
 
-// failedCall matches the form in which AWS's SDK reports a response: the operation, the HTTP status, and the error.
-// A provider passes errors on only as text.
-var failedCall = pattern.Lazy(`operation error [^:]+: (\w+), .*?StatusCode: (\d+), (?:\w+ID: [^,]*, )*(?:api error )?(.*)`)
+// A provider passes errors on only as text. These patterns match the forms in which versions 2 and 1 of AWS's SDK
+// report a response.
+var (
+	notImplemented = pattern.Lazy(`(StatusCode|\tstatus code): 501,`)
+	// beforeErrorCode ends where the response's own code and message begin.
+	beforeErrorCode = pattern.Lazy(`(?s)^.*?StatusCode: \d+, (\w+ID: [^,]*, )*(api error )?`)
+)
 
 func isError(diagnostic message) bool { return diagnostic.number(diagnosticSeverity) == severityError }
 
@@ -34,17 +36,11 @@ func (p *proxy) excuse(kind string, config object, diagnostics []message) *Recor
 		if !isError(d) {
 			continue
 		}
-		r.Reason = textOf(d)
-		if match := failedCall().FindStringSubmatch(r.Reason); match != nil {
-			operation, status, reason := match[1], match[2], match[3]
-			r.Operations = append(r.Operations, operation)
-			r.Reason = reason
-			if status == strconv.Itoa(http.StatusNotImplemented) {
-				r.IsUnsupported = true
-				continue
-			}
-		}
-		if !isFutileSearch && !p.containsMadeUp(r.Reason) && !p.containsMadeUp(culprit(d, config)) {
+		reason := beforeErrorCode().ReplaceAllString(textOf(d), "")
+		r.Errors = append(r.Errors, reason)
+		if notImplemented().MatchString(textOf(d)) {
+			r.IsUnsupported = true
+		} else if !isFutileSearch && !p.containsMadeUp(reason) && !p.containsMadeUp(culprit(d, config)) {
 			return nil
 		}
 	}

@@ -2,7 +2,10 @@ package standin
 
 import (
 	"context"
+	"crypto/sha256"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/zclconf/go-cty/cty"
@@ -12,6 +15,26 @@ import (
 type schema struct {
 	types              map[string]cty.Type
 	required, computed []string
+}
+
+func (p *proxy) schemaFile() string {
+	return filepath.Join(string(p.Records), fmt.Sprintf("%x.schema", sha256.Sum256([]byte(p.Provider))))
+}
+
+// shareSchemas stores the provider's schemas for later proxies, because the provider takes seconds to encode them.
+func (p *proxy) shareSchemas(ctx context.Context, method string, request message) (message, error) {
+	response, err := p.call(ctx, method, request)
+	if err != nil {
+		return nil, err
+	}
+	return response, writeAtomically(p.schemaFile(), response)
+}
+
+func (p *proxy) loadSchemas(ctx context.Context) (message, error) {
+	if stored, err := os.ReadFile(p.schemaFile()); err == nil {
+		return stored, nil
+	}
+	return p.call(ctx, methodSchema, nil)
 }
 
 func (p *proxy) schemaOf(kind string) (schema, error) {

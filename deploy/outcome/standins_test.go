@@ -1,0 +1,50 @@
+package outcome
+
+import (
+	"testing"
+
+	"github.com/posternhq/postern/internal/sandbox"
+	"github.com/posternhq/postern/internal/sandbox/standin"
+)
+
+func TestPartsOfPathsAreNoBystanders(t *testing.T) {
+	for _, test := range []struct {
+		kind                string
+		isUnsupported, want bool
+	}{
+		{"aws_dynamodb_table", true, true},
+		{"data.aws_vpc_ipam_pool", true, true},
+		{"aws_lb_listener", true, false},
+		{"aws_lambda_function", true, false},
+		{"aws_security_group_rule", false, false},
+		{"aws_route53_record", true, false},
+		{"aws_route53_record", false, true},
+	} {
+		o := describeStandIn([]sandbox.StandIn{{Record: standin.Record{Type: test.kind, IsUnsupported: test.isUnsupported}}})
+		if o.IsBystander != test.want {
+			t.Errorf("%+v: got %v", test, o.IsBystander)
+		}
+	}
+}
+
+func TestMadeUpValuesThatCouldDecide(t *testing.T) {
+	for _, test := range []struct {
+		kind, argument, attribute string
+		want                      bool
+	}{
+		{"aws_iam_role_policy", "policy", "stream_arn", false},
+		{"aws_iam_role_policy", "policy", "secret_string", true},
+		{"aws_lambda_function", "environment", "secret_string", false},
+		{"aws_api_gateway_stage", "variables", "secret_string", false},
+		{"aws_api_gateway_rest_api", "policy", "id", true},
+		{"aws_security_group", "ingress", "port", true},
+		{"aws_security_group", "tags", "port", false},
+		{"aws_network_acl_rule", "count", "enabled", true},
+		{"aws_ssm_parameter", "count", "enabled", false},
+	} {
+		input := sandbox.Input{Argument: test.argument, Attribute: test.attribute}
+		if got := couldDecide(sandbox.Dependent{Type: test.kind}, input); got != test.want {
+			t.Errorf("%+v: got %v", test, got)
+		}
+	}
+}
