@@ -49,6 +49,10 @@ func describeStandIn(instances []sandbox.StandIn) projectcheck.Omission {
 	effect := effectOfTerraformType(s.Type)
 	isOfPath := effect == projectcheck.Interrupts && !accessoryType().MatchString(s.Type) ||
 		s.Type == "aws_lambda_function" || s.Type == "aws_instance"
+	// A missing function or permission explains a defect, whereas a missing firewall cannot.
+	if effect == projectcheck.MayMatter && !strings.HasPrefix(s.Type, "aws_waf") {
+		effect = projectcheck.Interrupts
+	}
 	return projectcheck.Omission{
 		Subject:     s.Address,
 		Cause:       fmt.Sprintf("%s has a stand-in: %s.", s.Address, asClause(strings.Join(s.Errors, " "))),
@@ -80,7 +84,7 @@ func couldDecide(r sandbox.Dependent, in sandbox.Input) bool {
 		return false
 	case isOfAPI && in.Argument == "policy":
 		return true
-	case identifier().MatchString(in.Attribute) && !in.IsScrambled:
+	case identifier().MatchString(in.Attribute) && !in.IsScrambled && !strings.HasSuffix(in.Attribute, "account_id"):
 		return false
 	case isOfAPI && in.Argument == "body":
 		return strings.Contains(fmt.Sprint(r.Instances), "x-amazon-apigateway-policy")

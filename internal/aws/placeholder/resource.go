@@ -35,6 +35,7 @@ var formats = []format{
 	{"AWS::KMS::Key", "aws_kms_key", "kms", "key/{uuid}", "{name}"},
 	{"AWS::Kinesis::Stream", "aws_kinesis_stream", "kinesis", "stream/{name}", "{name}"},
 	{"AWS::KinesisFirehose::DeliveryStream", "aws_kinesis_firehose_delivery_stream", "firehose", "deliverystream/{name}", "{name}"},
+	{"AWS::Lambda::Function", "aws_lambda_function", "lambda", "function:{name}", "{name}"},
 	{"AWS::SNS::Topic", "aws_sns_topic", "sns", "{name}", "{arn}"},
 	{"AWS::SQS::Queue", "aws_sqs_queue", "sqs", "{name}", "https://sqs.{region}.amazonaws.com/{account}/{name}"},
 	{"AWS::SecretsManager::Secret", "aws_secretsmanager_secret", "secretsmanager", "secret:{name}", "{arn}"},

@@ -76,6 +76,9 @@ func (p *proxy) apply(ctx context.Context, method string, request message) (mess
 	config := request.object(applyConfig)
 	state := request.object(applyPlannedState)
 	r, err := p.Records.Find(kind, request.object(applyPriorState))
+	if r == nil && err == nil {
+		r, err = p.adopt(kind, config)
+	}
 	switch {
 	case err != nil:
 		return nil, err

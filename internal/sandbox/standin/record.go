@@ -24,6 +24,8 @@ type Record struct {
 	Arguments string
 	// ARN is empty unless it is made up.
 	ARN string
+	// Names lists the name, ID and ARN of a type in parentArguments, unless a part of the resource is real.
+	Names []string
 	// MadeUp lists the attributes that contain made-up values.
 	MadeUp []string
 	// Errors lists the errors that the stand-in has absorbed.

@@ -47,6 +47,25 @@ func (p *proxy) excuse(kind string, config object, diagnostics []message) *Recor
 	return r
 }
 
+// parentArguments maps types that Postern usually creates to the argument with which other resources name them.
+var parentArguments = map[string]string{
+	"aws_lambda_function": "function_name", "aws_iam_role": "role", "aws_s3_bucket": "bucket",
+	"aws_cloudwatch_log_group": "log_group_name",
+}
+
+// adopt starts the record of a stand-in if a resource belongs to another stand-in, and else returns nil. The provider
+// would wait for minutes for such a parent to appear, and then fail.
+func (p *proxy) adopt(kind string, config object) (*Record, error) {
+	all, err := p.Records.All()
+	for _, parent := range all {
+		argument := parentArguments[parent.Type]
+		if kind != parent.Type && slices.Contains(parent.Names, stringOf(config[argument])) {
+			return &Record{Type: kind, Arguments: asJSON(config), Errors: []string{"its " + argument + " names a stand-in"}}, nil
+		}
+	}
+	return nil, err
+}
+
 // containsMadeUp also finds the ARNs of stand-ins whose formats have no room for the mark.
 func (p *proxy) containsMadeUp(text string) bool {
 	if placeholder.OccursIn(text) {

@@ -6,6 +6,18 @@ import (
 	"github.com/posternhq/postern/internal/aws/placeholder"
 )
 
+func TestPartsOfStandInsAreAdopted(t *testing.T) {
+	p := &proxy{Config: Config{Records: Store(t.TempDir())}}
+	if err := p.Records.save(&Record{Type: "aws_lambda_function", Names: []string{"lacking"}}, object{}); err != nil {
+		t.Fatal(err)
+	}
+	for function, want := range map[string]bool{"lacking": true, "real": false, "": false} {
+		if r, err := p.adopt("aws_lambda_permission", object{"function_name": function}); err != nil || (r != nil) != want {
+			t.Errorf("%q: got %+v (%v)", function, r, err)
+		}
+	}
+}
+
 func TestOnlyRefusalsAreExcused(t *testing.T) {
 	failure := func(summary string) message {
 		return message{}.withTrue(diagnosticSeverity).with(diagnosticSummary, []byte(summary))

@@ -8,11 +8,15 @@ import (
 
 	"github.com/zclconf/go-cty/cty"
 
+	"github.com/posternhq/postern/internal/aws/partition"
 	"github.com/posternhq/postern/internal/aws/placeholder"
 )
 
 // SecretAttribute is the attribute that contains the value of a secret.
 const SecretAttribute = "secret_string"
+
+// madeUpAccount has no mark, because policies accept only digits.
+const madeUpAccount = "000000064999"
 
 // complete replaces the unknown values of a state, and saves the stand-in's record.
 func (p *proxy) complete(ctx context.Context, r *Record, state object, seed string) error {
@@ -21,6 +25,8 @@ func (p *proxy) complete(ctx context.Context, r *Record, state object, seed stri
 		return err
 	}
 	resource := placeholder.Resource{Type: strings.TrimPrefix(r.Type, DataPrefix), Seed: seed}
+	// A data source such as aws_cognito_user_pools lists the resources of another type.
+	resource.Type = strings.TrimSuffix(resource.Type, "s")
 	resource.Service, _, _ = strings.Cut(strings.TrimPrefix(resource.Type, "aws_"), "_")
 	if resource.Account, err = p.lookUp(ctx, "aws_caller_identity", "account_id"); err != nil {
 		return err
@@ -29,7 +35,7 @@ func (p *proxy) complete(ctx context.Context, r *Record, state object, seed stri
 		return err
 	}
 	resource.Region = cmp.Or(stringOf(state["region"]), resource.Region)
-	name := cmp.Or(stringOf(state["name"]), stringOf(state["alarm_name"]))
+	name := cmp.Or(stringOf(state["name"]), stringOf(state["alarm_name"]), stringOf(state["function_name"]))
 	resource.Name = cmp.Or(name, placeholder.Name(seed))
 	id, arn := resource.Identifiers()
 	// An identifier follows from the project's name only if its format is known.
@@ -45,6 +51,11 @@ func (p *proxy) complete(ctx context.Context, r *Record, state object, seed stri
 		known["url"] = id
 	}
 	known["arn"] = arn
+	known["invoke_arn"] = partition.ARN("apigateway", resource.Region, "lambda", "path/2015-03-31/functions/"+arn+"/invocations")
+	known["qualified_invoke_arn"] = known["invoke_arn"]
+	if parentArguments[r.Type] != "" && isUnknown(state["id"]) {
+		r.Names = []string{cmp.Or(name, stringOf(state["bucket"]), id), known["id"], arn}
+	}
 	if isUnknown(state["arn"]) && !isReal(arn) {
 		r.ARN = arn
 	}
@@ -113,6 +124,8 @@ func (v *inventor) invent(name string, t cty.Type) any {
 		return 1
 	case t != cty.String:
 		return nil
+	case strings.HasSuffix(name, "account_id"):
+		return madeUpAccount
 	case name == SecretAttribute:
 		return v.secret()
 	case strings.HasSuffix(name, "policy"), strings.HasSuffix(name, "json"):
