@@ -131,6 +131,7 @@ func TestSharedVPC(t *testing.T) {
 	l := loadNetwork(t, ofTeam)
 	wantParts(t, shown(l.ec2.DescribeSubnets(l.in(team), subnet)), `"ownerId":"111122223333"`)
 	wantParts(t, shown(l.ec2.DescribeSubnets(l.in(Place{"777788889999", team.Region}), subnet)), "does not exist")
+	wantParts(t, reach.VPCARN(l.view(), team.key(0, "").Proto(), "vpc-0000000a"), ":111122223333:vpc/")
 	group := &ec2v1.CreateSecurityGroupRequest{VpcId: new("vpc-0000000a"), GroupName: new("a"), GroupDescription: new("a")}
 	wantParts(t, shown(l.ec2.CreateSecurityGroup(l.in(team), group)), team.Account)
 	another := &ec2v1.CreateSubnetRequest{VpcId: group.VpcId, CidrBlock: new("10.40.9.0/24")}

@@ -9,6 +9,7 @@ import (
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	"github.com/posternhq/postern/internal/aws/placeholder"
 	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/pattern"
@@ -186,8 +187,8 @@ func (d *recordList) link(l *loader, it *item) error {
 		switch {
 		case set.Type == "SOA" || set.Type == "NS" && canonical(set.Name) == canonical(zone.decoded.(*hostedZone).Name):
 			// The zone has Postern's name servers.
-		case l.isUnloadedEndpoint(set.AliasTarget.GetDnsName()):
-			l.remark(it, "has the record %s, whose endpoint is not loaded", wording.Quoted(set.Name+" "+set.Type))
+		case l.isUnloadedTarget(set.AliasTarget.GetDnsName()):
+			l.remark(it, "has the record %s, whose target is not loaded", wording.Quoted(set.Name+" "+set.Type))
 			l.writeUnknownRecord(zone, set)
 		case set.AliasTarget != nil:
 			aliases = append(aliases, set)
@@ -221,7 +222,11 @@ func (d *recordList) link(l *loader, it *item) error {
 	return nil
 }
 
-func (l *loader) isUnloadedEndpoint(host string) bool {
+// isUnloadedTarget reports whether a host is a load balancer, or an endpoint that the cluster lacks.
+func (l *loader) isUnloadedTarget(host string) bool {
+	if loadbalancer.IsHost(strings.TrimPrefix(canonical(host), "dualstack.")) {
+		return true
+	}
 	id := endpointInName().FindString(host)
 	return id != "" && l.view.Find(statev1.Type_TYPE_VPC_ENDPOINT, "", id) == nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/dataplane/policy/prefixtrie"
+	"github.com/posternhq/postern/internal/vpc/topology"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
@@ -215,7 +216,7 @@ func compileVPC(m *edgev1.Vpc) (*VPC, error) {
 		return nil, fmt.Errorf("loopback octet %d: must be at most 254", m.GetLoopbackOctet())
 	}
 	v := &VPC{ID: m.GetId(), Account: m.GetAccount(), Region: m.GetRegion(), LoopbackOctet: uint8(m.GetLoopbackOctet())}
-	v.ARN = "arn:" + policy.PartitionOf(v.Region) + ":ec2:" + v.Region + ":" + v.Account + ":vpc/" + v.ID
+	v.ARN = "arn:" + policy.PartitionOf(v.Region) + ":ec2:" + v.Region + ":" + topology.Owner(m.GetNetwork(), v.Account) + ":vpc/" + v.ID
 	v.facts = m.GetNetwork()
 	v.arn = unique.Make(v.ARN)
 	var err error

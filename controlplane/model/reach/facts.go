@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/aws/partition"
 	"github.com/posternhq/postern/internal/vpc/topology"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
@@ -53,6 +54,11 @@ func VPCFacts(v *state.View, id string) *edgev1.VpcNetwork {
 	})
 }
 
+// VPCARN returns the ARN of a VPC. like is any key in the account and the region in which the VPC is stored.
+func VPCARN(v *state.View, like *statev1.Key, id string) string {
+	return partition.ARN("ec2", like.GetRegion(), topology.Owner(VPCFacts(v, id), like.GetAccount()), "vpc/"+id)
+}
+
 // HasRealAddresses reports whether the cluster runs with --addresses as-is.
 func HasRealAddresses(v *state.View) bool { return v.Settings().GetAddresses() == "as-is" }
 
@@ -79,6 +85,9 @@ func addSubnets(v *state.View, vpc *statev1.Record, m *edgev1.VpcNetwork) {
 		m.Acls[subnet.Acl] = &ec2v1.NetworkAcl{NetworkAclId: acl.NetworkAclId, Entrys: acl.Entrys}
 		m.RouteTables[subnet.RouteTable].Tags = topology.Incompleteness(table.GetTags())
 		m.Acls[subnet.Acl].Tags = topology.Incompleteness(acl.GetTags())
+		if table.GetOwnerId() != k.Account {
+			m.RouteTables[subnet.RouteTable].OwnerId = table.OwnerId
+		}
 		for _, r := range table.Routes {
 			addPrefixList(v, k, r.GetDestinationPrefixListId(), m.PrefixLists)
 		}

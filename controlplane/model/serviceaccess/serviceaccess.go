@@ -14,10 +14,10 @@ import (
 	"github.com/posternhq/postern/controlplane/model/execution"
 	"github.com/posternhq/postern/controlplane/model/functionaccess"
 	"github.com/posternhq/postern/controlplane/model/identity"
+	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/internal/aws/lambda"
-	"github.com/posternhq/postern/internal/aws/partition"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -80,7 +80,7 @@ func describeOrigin(v *state.View, origin *statev1.CallOrigin, r *policy.Request
 	r.SetAddr(policy.KeyVpcSourceIP, address)
 	r.Set(policy.KeySourceVpce, origin.GetEndpoint())
 	r.Set(policy.KeySourceVpc, vpc)
-	r.Set(policy.KeySourceVpcARN, partition.ARN("ec2", key.GetRegion(), key.GetAccount(), "vpc/"+vpc))
+	r.Set(policy.KeySourceVpcARN, reach.VPCARN(v, key, vpc))
 	return record.GetVpcEndpoint()
 }
 

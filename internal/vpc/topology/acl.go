@@ -32,7 +32,7 @@ func (n *Network) checkACLsBothWays(from, to End, port int32, sourcePorts portRa
 	}
 	for _, check := range n.aclChecks(from, to) {
 		if reason := whyIncomplete(check.acl.GetTags()); reason != "" {
-			return Hop{Kind: KindACL, Passes: true, Unknown: true, Detail: reason}
+			return incompleteHop(KindACL, "", reason)
 		}
 	}
 	return hop

@@ -114,6 +114,12 @@ func (e End) sourcePorts() portRange {
 	return portRange{32768, 60999}
 }
 
+// Owner returns the account that owns a VPC, given the account in which the VPC is stored. They differ for a shared VPC,
+// whose route tables name the owner.
+func Owner(vpc *edgev1.VpcNetwork, account string) string {
+	return cmp.Or(End{VPC: vpc}.routeTable().GetOwnerId(), account)
+}
+
 // Router returns the address of a VPC's router, from which integrations without a VPC link connect. It is in no zone.
 func Router(vpc *edgev1.VpcNetwork) netip.Addr {
 	primary, _ := netip.ParsePrefix(cmp.Or(vpc.GetCidrs()...))

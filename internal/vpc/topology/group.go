@@ -18,8 +18,7 @@ func (n *Network) Egress(from, to End, port int32) Hop {
 		hop.CIDR = rule.GetCidrIpv4() + rule.GetCidrIpv6()
 		hop.Detail = describeRule(rule)
 	} else if rule := unknownRule(from, port, true); rule != nil {
-		hop.Unknown = true
-		hop.Detail = describeUnknownRule(rule)
+		hop = hop.byUnknownRule(rule)
 	} else {
 		hop.Passes = false
 		hop.Detail = fmt.Sprintf("no rule allows TCP %d to %s", port, to.addressText())
@@ -37,8 +36,7 @@ func (n *Network) Ingress(from, to End, port int32) Hop {
 		hop.CIDR = rule.GetCidrIpv4() + rule.GetCidrIpv6()
 		hop.Detail = describeRule(rule)
 	} else if rule := unknownRule(to, port, false); rule != nil {
-		hop.Unknown = true
-		hop.Detail = describeUnknownRule(rule)
+		hop = hop.byUnknownRule(rule)
 	} else {
 		hop.Passes = false
 		hop.Detail = fmt.Sprintf("no rule allows TCP %d from %s", port, from.addressText())

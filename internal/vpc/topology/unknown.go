@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
+	hopv1 "github.com/posternhq/postern/proto/postern/hop/v1"
 )
 
 // The copy of a real account (--existing) can refer to resources that were not loaded, such as transit gateways. This
@@ -57,7 +58,7 @@ func (e End) RouteIntoUnknown(to netip.Addr) (hop Hop, isUnknown bool) {
 func (e End) unloadedRoute(kind string, to netip.Addr) (hop Hop, isUnknown bool) {
 	best, prefix := e.RouteTo(to)
 	if reason := whyIncomplete(e.routeTable().GetTags()); reason != "" && best.GetGatewayId() != local {
-		return Hop{Kind: kind, Subject: e.routeTable().GetRouteTableId(), Passes: true, Unknown: true, Detail: reason}, true
+		return incompleteHop(kind, e.routeTable().GetRouteTableId(), reason), true
 	}
 	if best.GetTargetUnknown() {
 		hop = e.unknownHop(kind, prefix.String(), best)
@@ -104,8 +105,18 @@ func unknownRule(at End, port int32, egress bool) *ec2v1.SecurityGroupRule {
 	return nil
 }
 
-func describeUnknownRule(rule *ec2v1.SecurityGroupRule) string {
-	return cmp.Or(whyIncomplete(rule.GetTags()), describeRule(rule)+notLoaded)
+func incompleteHop(kind, subject, reason string) Hop {
+	return Hop{Kind: kind, Subject: subject, Passes: true, Unknown: true, Reason: hopv1.Reason_REASON_UNKNOWN_VALUE, Detail: reason}
+}
+
+// byUnknownRule completes the hop of security groups with the result of unknownRule.
+func (h Hop) byUnknownRule(rule *ec2v1.SecurityGroupRule) Hop {
+	if reason := whyIncomplete(rule.GetTags()); reason != "" {
+		return incompleteHop(h.Kind, h.Subject, reason)
+	}
+	h.Unknown = true
+	h.Detail = describeRule(rule) + notLoaded
+	return h
 }
 
 // UnloadedWayIn returns the target of a route, such as a VPN gateway, behind which a host that is not loaded could connect
