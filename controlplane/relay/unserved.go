@@ -20,6 +20,12 @@ import (
 func (r *Relay) authorizeUnserved(
 	v *state.View, in *syncv1.CallServiceRequest, complete bool, noService error,
 ) (*syncv1.CallServiceResponse, error) {
+	if account, _, name, isRole := identity.SplitARN(identity.GlobalARN(in.GetCredentials()), "role"); isRole {
+		if role, _ := identity.Role(v, account, name); role == nil {
+			// The role may belong to the part of the account that Postern lacks, as the service does.
+			return nil, noService
+		}
+	}
 	caller, err := r.identityOf(v, in)
 	if err != nil {
 		return nil, err

@@ -48,6 +48,11 @@ func TestAuthorizeWithoutAServer(t *testing.T) {
 			t.Errorf("%+v: Authorize = %v, %v", c, refusal, err)
 		}
 	}
+	absent := call("kinesis", "POST /", "")
+	absent.Credentials += "-of-the-account"
+	if _, err := r.Authorize(absent, false); err == nil || strings.Contains(err.Error(), "trust policy") {
+		t.Errorf("with a role that the cluster lacks, Authorize returned %v, want the error of a missing service", err)
+	}
 	r, _ = newRelay(t, "lambda")
 	if _, err := r.Authorize(call("kinesis", "POST /", ""), false); err == nil || !strings.Contains(err.Error(), "trust policy") {
 		t.Errorf("with a role that trusts another service, Authorize returned %v", err)
