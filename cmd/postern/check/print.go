@@ -122,7 +122,7 @@ func rowsOf(s projectcheck.Stage) (rows [][]string) {
 func mergeOmissions(findings []projectcheck.Finding) (merged []projectcheck.Finding) {
 	for _, f := range findings {
 		if f.Kind == projectcheck.KindNotDeployed && f.Severity == projectcheck.Note {
-			f.Cause = "Postern lacks these resources or their values, and none of them is on the way to an API."
+			f.Cause = "Postern lacks these resources or their values, so the check has continued without them."
 			f.Accepted = false
 		}
 		i := slices.IndexFunc(merged, func(other projectcheck.Finding) bool {

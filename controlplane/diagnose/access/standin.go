@@ -19,6 +19,8 @@ type StandIn struct {
 	words []string
 	// carriesTraffic is set if the type can add or remove a way through a network, rather than only live in it.
 	carriesTraffic bool
+	// MayBringCallers is set if the type leads callers into a network, whose rules may admit only those callers.
+	MayBringCallers bool
 }
 
 // These patterns match a type of CloudFormation or Terraform, in lower case and without separators.
@@ -29,13 +31,20 @@ var (
 		`shield|budgets|resourcegroups|ssm|secretsmanager|appconfig|cognito|s3|kms|dynamodb|acm|certificatemanager|ses|cdk)`)
 	carrierType = pattern.Lazy(`vpn|verifiedaccess|transitgateway|firewall|vpclattice|networkmanager|directconnect|^awsdx|peering|` +
 		`route|securitygroup|networkacl|prefixlist|vpcendpoint|^aws(cc)?iam`)
+	entranceType = pattern.Lazy(`cloudfront|globalaccelerator|apigatewayv2|vpn|verifiedaccess|vpclattice|vpcendpointservice|networkmanager`)
 )
 
 func (s *Survey) readStandIns(ofRequest []*adminv1.StandIn) (all []StandIn) {
 	add := func(subject, name, kind, arguments string) {
 		kind = strings.NewReplacer("::", "", "_", "").Replace(strings.ToLower(kind))
 		if !passiveType().MatchString(kind) {
-			all = append(all, StandIn{Subject: subject, Name: name, words: wordsOf(arguments), carriesTraffic: carrierType().MatchString(kind)})
+			all = append(all, StandIn{
+				Subject:         subject,
+				Name:            name,
+				words:           wordsOf(arguments),
+				carriesTraffic:  carrierType().MatchString(kind),
+				MayBringCallers: entranceType().MatchString(kind),
+			})
 		}
 	}
 	for record := range s.View.All(statev1.Type_TYPE_STACK_RESOURCE) {

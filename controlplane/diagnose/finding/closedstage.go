@@ -165,6 +165,11 @@ func (r *review) describeUnseenCallers() string {
 			return "callers behind " + target
 		}
 	}
+	for _, s := range r.result.StandInsOnTheWay() {
+		if s.MayBringCallers && slices.ContainsFunc(r.Endpoints(), r.result.AdmitsEndpoint) {
+			return "callers behind " + s.Name
+		}
+	}
 	return ""
 }
 

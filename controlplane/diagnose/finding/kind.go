@@ -102,7 +102,7 @@ var kinds = []Kind{
 		Name:     "not-deployed",
 		Severity: doubt,
 		Meaning:  "A resource that Postern lacks is on the way to an API, or the command after `--` has failed.",
-		Fix:      "Review who can call the API through that resource, and then accept this doubt for its subject.",
+		Fix:      "On AWS, such a resource may stop callers or bring in others, even from the internet. Review it, and accept this doubt.",
 		inStage:  []stageRule{standInsOnTheWay},
 	},
 	{

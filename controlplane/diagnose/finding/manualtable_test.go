@@ -25,7 +25,7 @@ var otherDoubts = []manualEntry{
 
 	{"alarm-without-data", tracingGates, "A record's health check follows an alarm for whose metric Postern has no data."},
 	{"backend-certificate", tracingGates, "An integration uses HTTPS with a load balancer's own name, which no public CA certifies."},
-	{"integration-denied", tracingGates, "An AWS service refuses an integration's call for a request without a body."},
+	{"integration-denied", tracingGates, "An integration's role lacks a permission, unless the request's body or the resource's policy changes that."},
 	{"integration-unchecked", tracingGates, "The mappings fail for a request without a body, so the backend was not checked."},
 	{"invalid-event", tracingGates, "The request template of a Lambda integration yields an event that is not JSON."},
 	{"missing-handler", tracingGates, "A function's archive lacks the handler's file, its exported function, or `bootstrap`."},

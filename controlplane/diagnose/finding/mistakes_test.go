@@ -304,11 +304,13 @@ var plantedMistakes = []mistake{
 		edit{"Handler: index.run,", "Handler: index.run, Environment: {Variables: {URL: !Sub '" + defaultHost + "'}},"}),
 		"broken-url", "egress rules"},
 	{"an accelerator leads to the load balancer", slices.Concat(withRuleInFront(somePaths, toEndpoint), withAccelerator),
-		"not-deployed", "World refers to the load balancer"},
+		"not-deployed", "refers to the load balancer"},
 	{"a distribution names the API", withOrigin("!Sub '${Api}.execute-api.us-west-2.amazonaws.com'"), "not-deployed", "orders"},
 	{"a distribution names the domain name", slices.Concat(withWorkingDomain, withOrigin("orders.example.com")),
 		"not-deployed", "the name orders.example.com"},
-	{"a client VPN ends in the VPC", withClientVPN, "not-deployed", "Staff refers to subnet-"},
+	{"a client VPN ends in the VPC", withClientVPN, "not-deployed", "refers to subnet-"},
+	{"only a client VPN can bring callers", slices.Concat(withClientVPN, edit{"CidrIp: 10.1.0.0/16", "CidrIp: 10.9.0.0/16"}),
+		"unseen-callers", "callers behind Staff"},
 	{stoppedEdge, nil, "not-judged", "edge2"},
 }
 

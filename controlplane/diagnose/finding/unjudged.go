@@ -42,8 +42,7 @@ func unjudgedCallers(r *review) []problem {
 // standInsOnTheWay finds the resources that the cluster lacks, and that refer to a part of the way to the stage.
 func standInsOnTheWay(r *review) (found []problem) {
 	for _, s := range r.result.StandInsOnTheWay() {
-		cause := fmt.Sprintf("%s refers to %s, and Postern cannot model it. On AWS, it may bring in further callers, "+
-			"even from the internet, or stop some.", s.Name, s.Part)
+		cause := fmt.Sprintf("%s, which Postern cannot model, refers to %s.", s.Name, s.Part)
 		found = append(found, problem{subject: s.Subject, cause: cause})
 	}
 	return found
