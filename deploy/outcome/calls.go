@@ -141,6 +141,9 @@ func (d *Deployment) isToleratedByTerraform(f failedCall) bool {
 		return false
 	case !isUnsupported(f.Call):
 		return f.hasRecovered
+	case len(d.StandIns.Resources) > 0 && !createsOrChanges(f.Call):
+		// The provider's proxy plans without the calls that only validate or read.
+		return true
 	}
 	// A read that matters would have failed the plan, or tainted its resource.
 	return readOperation().MatchString(f.Operation) && f.MissingService == "" && !slices.ContainsFunc(d.FailedApplies, hasTainted)

@@ -40,9 +40,11 @@ type Omission struct {
 // AddOmissions adds a finding for each omission, and qualifies the defects that the omissions could have caused. The report
 // must already contain the cluster's doubts about the resources on the way to an API.
 func (r *Report) AddOmissions(omissions []Omission) {
+	var ofCluster []Finding
 	var onTheWay []string
 	for _, f := range r.Findings {
 		if f.Kind == KindNotDeployed {
+			ofCluster = append(ofCluster, f)
 			onTheWay = append(onTheWay, f.Subject)
 		}
 	}
@@ -50,11 +52,13 @@ func (r *Report) AddOmissions(omissions []Omission) {
 	worst := Unrelated
 	for _, o := range omissions {
 		switch {
-		case !o.IsBystander:
-			r.add(Finding{Severity: Doubt, Kind: KindNotDeployed, Subject: o.Subject, Cause: o.Cause, Fix: o.Fix})
-		case !slices.Contains(onTheWay, o.Subject):
+		case o.IsBystander && !slices.Contains(onTheWay, o.Subject):
 			r.add(Finding{Severity: Note, Kind: KindNotDeployed, Subject: o.Subject, Cause: o.Cause})
 			continue
+		case !o.IsBystander || o.Effect == Interrupts:
+			// The omission knows why a part of the way is missing, whereas the cluster knows only its references.
+			r.Findings = slices.DeleteFunc(r.Findings, func(f Finding) bool { return f.Subject == o.Subject && slices.Contains(ofCluster, f) })
+			r.add(Finding{Severity: Doubt, Kind: KindNotDeployed, Subject: o.Subject, Cause: o.Cause, Fix: o.Fix})
 		}
 		worst = max(worst, o.Effect)
 		if o.Effect != Unrelated {

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/diagnose/internal/distinct"
+	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/dataplane/policy"
-	"github.com/posternhq/postern/internal/aws/partition"
 	"github.com/posternhq/postern/internal/pattern"
 )
 
@@ -107,7 +107,7 @@ func (s *Survey) endpointEntrance(e *Endpoint) entrance {
 	maps.Copy(through.context, map[string]policy.Values{
 		policy.KeySourceVpce.String():   {e.GetVpcEndpointId()},
 		policy.KeySourceVpc.String():    {e.GetVpcId()},
-		policy.KeySourceVpcARN.String(): {partition.ARN("ec2", e.Key.GetRegion(), e.Key.GetAccount(), "vpc/"+e.GetVpcId())},
+		policy.KeySourceVpcARN.String(): {reach.VPCARN(s.View, e.Key, e.GetVpcId())},
 	})
 	return through
 }

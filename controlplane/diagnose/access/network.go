@@ -221,6 +221,9 @@ func (r *reachable) mayConnect(s *Survey, request *adminv1.ExplainConnectionRequ
 		connects = connects || p.GetReached()
 		result := p.GetAddress()
 		for _, h := range p.GetHops() {
+			if h.GetUnchecked() {
+				result += " unchecked " + h.GetKind()
+			}
 			if h.GetPasses() && !h.GetPartial() && !h.GetIgnored() {
 				continue
 			}

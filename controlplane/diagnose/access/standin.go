@@ -169,6 +169,11 @@ func (r *StageResult) partsOfWay() (entries, network parts) {
 	for _, a := range r.AttemptsByName() {
 		addToNetwork(a.networkIDs()...)
 	}
+	for _, d := range r.Deployments {
+		for _, m := range d.Methods {
+			addToNetwork(m.GetMethodIntegration().GetCredentials(), d.AuthorizerOf(m).GetAuthorizerCredentials())
+		}
+	}
 	// A passing hop does not name its network ACLs.
 	for acl := range s.View.All(statev1.Type_TYPE_NETWORK_ACL) {
 		if vpc, id, _ := strings.Cut(acl.GetKey().GetId(), "/"); network[vpc] != "" {

@@ -55,7 +55,7 @@ func (r *review) stoppedDeployedCaller() (example *access.Attempt, isCertain boo
 				continue
 			}
 			verdict := c.VerdictOf(request)
-			if isCaller && verdict.GetsThrough() && !c.CannotSign(request) {
+			if isCaller && (verdict.GetsThrough() && !c.CannotSign(request) || !verdict.IsJudged()) {
 				return nil, false
 			}
 			anyClientPasses = anyClientPasses || len(c.Groups) == 0 && verdict.GetsThrough()

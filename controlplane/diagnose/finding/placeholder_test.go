@@ -48,7 +48,11 @@ func TestMadeUpValueDecidesNothing(t *testing.T) {
 		"range of a group": unknownRange,
 		"port of a group":  {"FromPort: 443, ToPort: 443", fmt.Sprintf("FromPort: %d, ToPort: %[1]d", placeholder.Port)},
 		"network ACL":      withHalfACL(placeholder.CIDR),
-		"DNS record":       withStandby(placeholder.Address),
+		"ACL of an empty subnet": slices.Concat(withoutClient, withACL("{From: 0, To: 65535}", "{From: 0, To: 65535}"),
+			edit{"SubnetIds: [!Ref SubnetA, !Ref SubnetB]", "SubnetIds: [!Ref SubnetA]"},
+			withResources("Ban: {Type: AWS::EC2::NetworkAclEntry, Properties: {NetworkAclId: !Ref Acl, RuleNumber: 1, Protocol: -1, "+
+				"RuleAction: deny, CidrBlock: "+placeholder.CIDR+"}}")),
+		"DNS record": withStandby(placeholder.Address),
 		"listener rule": slices.Concat(withoutDefaultName, withRuleInFront(
 			"http-header, HttpHeaderConfig: {HttpHeaderName: X-Origin, Values: ["+placeholder.Secret+"]}", withForbidden)),
 	} {

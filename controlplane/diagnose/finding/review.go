@@ -9,6 +9,7 @@ import (
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	hopv1 "github.com/posternhq/postern/proto/postern/hop/v1"
 )
 
 // review holds what the rules know about one stage.
@@ -116,7 +117,8 @@ func furthest(attempts []*access.Attempt) (best *access.Attempt) {
 		return []int{passed, len(hops), likely}
 	}
 	for _, a := range attempts {
-		if a.Path.Reason != nil && (best == nil || slices.Compare(progressOf(a), progressOf(best)) > 0) {
+		isStopped := a.Path.Reason != nil && a.Path.Reason.GetReason() != hopv1.Reason_REASON_UNKNOWN_VALUE
+		if isStopped && (best == nil || slices.Compare(progressOf(a), progressOf(best)) > 0) {
 			best = a
 		}
 	}
