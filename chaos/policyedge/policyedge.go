@@ -138,7 +138,7 @@ func sampleCalls(subjects []*subject, queries []*policy.Query) (sample []*call, 
 		if err != nil {
 			return nil, fmt.Errorf("request %d: %w", i, err)
 		}
-		key := fmt.Sprint(c.effects)
+		key := fmt.Sprintf("%d", c.effects)
 		alike[key]++
 		if alike[key] <= maxAlike {
 			sample = append(sample, c)
