@@ -52,7 +52,9 @@ func TestMadeUpValueDecidesNothing(t *testing.T) {
 			edit{"SubnetIds: [!Ref SubnetA, !Ref SubnetB]", "SubnetIds: [!Ref SubnetA]"},
 			withResources("Ban: {Type: AWS::EC2::NetworkAclEntry, Properties: {NetworkAclId: !Ref Acl, RuleNumber: 1, Protocol: -1, "+
 				"RuleAction: deny, CidrBlock: "+placeholder.CIDR+"}}")),
-		"DNS record": withStandby(placeholder.Address),
+		"secret as a group's range":  {"CidrIp: 10.1.0.0/16", "CidrIp: " + placeholder.Secret},
+		"secret as a policy's range": withDeny("{NotIpAddress: {aws:VpcSourceIp: [" + placeholder.Secret + "]}}"),
+		"DNS record":                 withStandby(placeholder.Address),
 		"listener rule": slices.Concat(withoutDefaultName, withRuleInFront(
 			"http-header, HttpHeaderConfig: {HttpHeaderName: X-Origin, Values: ["+placeholder.Secret+"]}", withForbidden)),
 	} {

@@ -150,7 +150,7 @@ func (s *Scope) value(v any) any {
 		m := make(map[string]any, len(v))
 		for _, key := range slices.Sorted(maps.Keys(v)) {
 			if value := s.value(v[key]); value != (noValue{}) {
-				m[key] = value
+				m[key] = fitPlaceholder(v, key, value)
 			}
 		}
 		return m

@@ -3,6 +3,7 @@ package template
 import (
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 	"github.com/posternhq/postern/internal/aws/placeholder"
@@ -35,6 +36,30 @@ func ofPlaceholder(function string, argument any, readsLeftOut bool) any {
 		}
 	}
 	return nil
+}
+
+// fitPlaceholder gives a made-up string, such as a secret, the form that a member of an object requires. It returns any
+// other value unchanged.
+func fitPlaceholder(object map[string]any, member string, v any) any {
+	if list, isList := v.([]any); isList && slices.ContainsFunc(list, isPlaceholder) {
+		list = slices.Clone(list)
+		for i := range list {
+			list[i] = fitPlaceholder(object, member, list[i])
+		}
+		return list
+	}
+	text, _ := v.(string)
+	switch {
+	case !strings.Contains(text, placeholder.Mark):
+	case member == "CidrIp", member == "DestinationCidrBlock", member == "CidrBlock" && object["RuleAction"] != nil,
+		strings.HasSuffix(strings.ToLower(member), "sourceip"):
+		return placeholder.CIDR
+	case member == "FromPort", member == "ToPort":
+		return strconv.Itoa(placeholder.Port)
+	case strings.EqualFold(member, "Uri") && !strings.Contains(text, ":"):
+		return "https://" + placeholder.Mark + ".invalid/" + text
+	}
+	return v
 }
 
 func isPlaceholder(v any) bool {
