@@ -1,10 +1,12 @@
 package outcome
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/posternhq/postern/internal/pattern"
@@ -16,6 +18,8 @@ import (
 var (
 	// pointerType matches the parts of a path that lead nowhere else if their target is a stand-in.
 	pointerType = pattern.Lazy(`^aws_(route53_record|a?lb_target_group_attachment|apigatewayv2_api_mapping|acm_certificate_validation)$`)
+	// groupType matches security groups and their rules, which matter only where a request meets the group.
+	groupType = pattern.Lazy(`^aws_(vpc_)?security_group(_(ingress_|egress_)?rule)?$`)
 	// accessoryType matches the types that are named like parts of a path, but that no request passes.
 	accessoryType = pattern.Lazy(`query_log|dnssec|key_signing|documentation|notification|_ipam|^aws_route53domains_`)
 )
@@ -41,7 +45,7 @@ func describeStandIn(instances []sandbox.StandIn) projectcheck.Omission {
 	s := instances[0]
 	var arguments []string
 	for _, instance := range instances {
-		arguments = append(arguments, instance.Arguments)
+		arguments = append(arguments, referencesOf(instance))
 		if instance.IsUnsupported {
 			s = instance
 		}
@@ -58,9 +62,20 @@ func describeStandIn(instances []sandbox.StandIn) projectcheck.Omission {
 		Cause:       fmt.Sprintf("%s has a stand-in: %s.", s.Address, asClause(strings.Join(s.Errors, " "))),
 		Fix:         acceptIfUnrelated,
 		Effect:      effect,
-		IsBystander: !isOfPath || !s.IsUnsupported && pointerType().MatchString(s.Type),
+		IsBystander: !isOfPath || groupType().MatchString(s.Type) || !s.IsUnsupported && pointerType().MatchString(s.Type),
 		StandIn:     &adminv1.StandIn{Subject: s.Address, Type: s.Type, Arguments: "[" + strings.Join(arguments, ",") + "]"},
 	}
+}
+
+// referencesOf returns, as JSON, the values that show whether a stand-in is on the way to an API.
+func referencesOf(s sandbox.StandIn) string {
+	var rule struct {
+		Group string `json:"security_group_id"`
+	}
+	if groupType().MatchString(s.Type) && json.Unmarshal([]byte(s.Arguments), &rule) == nil {
+		return strconv.Quote(cmp.Or(rule.Group, s.ID))
+	}
+	return s.Arguments
 }
 
 var (

@@ -16,7 +16,8 @@ func TestPartsOfPathsAreNoBystanders(t *testing.T) {
 		{"data.aws_vpc_ipam_pool", true, true},
 		{"aws_lb_listener", true, false},
 		{"aws_lambda_function", true, false},
-		{"aws_security_group_rule", false, false},
+		{"aws_network_acl_rule", false, false},
+		{"aws_security_group_rule", false, true},
 		{"aws_route53_record", true, false},
 		{"aws_route53_record", false, true},
 	} {
@@ -45,6 +46,18 @@ func TestMadeUpValuesThatCouldDecide(t *testing.T) {
 		input := sandbox.Input{Argument: test.argument, Attribute: test.attribute}
 		if got := couldDecide(sandbox.Dependent{Type: test.kind}, input); got != test.want {
 			t.Errorf("%+v: got %v", test, got)
+		}
+	}
+}
+
+func TestSecurityGroupsAreLocatedByTheGovernedGroup(t *testing.T) {
+	for kind, record := range map[string]standin.Record{
+		"aws_security_group":      {ID: "sg-1", Arguments: `{"vpc_id":"vpc-1"}`},
+		"aws_security_group_rule": {ID: "rule", Arguments: `{"security_group_id":"sg-1","source_security_group_id":"sg-2"}`},
+	} {
+		record.Type = kind
+		if got := referencesOf(sandbox.StandIn{Record: record}); got != `"sg-1"` {
+			t.Errorf("%s refers to %s, want only sg-1", kind, got)
 		}
 	}
 }

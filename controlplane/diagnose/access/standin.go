@@ -6,6 +6,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/model/balancing"
 	"github.com/posternhq/postern/controlplane/model/leniency"
+	"github.com/posternhq/postern/internal/aws/stackreason"
 	"github.com/posternhq/postern/internal/pattern"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -49,9 +50,9 @@ func (s *Survey) readStandIns(ofRequest []*adminv1.StandIn) (all []StandIn) {
 	}
 	for record := range s.View.All(statev1.Type_TYPE_STACK_RESOURCE) {
 		r := record.GetStackResource()
-		// Filters and failed custom resources have doubts of their own.
-		isCustom := strings.HasPrefix(r.GetType(), "Custom::") || r.GetType() == "AWS::CloudFormation::CustomResource"
-		if s.IsVisible(record) && leniency.IsLeftOut(r) && !leniency.IsFilter(r.GetType()) && !isCustom {
+		// Filters, and the resources that have failed, have doubts of their own.
+		hasOwnDoubt := leniency.IsFilter(r.GetType()) || stackreason.Parse(r.GetReason()).Abandoned != ""
+		if s.IsVisible(record) && leniency.IsLeftOut(r) && !hasOwnDoubt {
 			add(r.GetType(), r.GetLogicalId(), r.GetType(), r.GetState().GetProperties())
 		}
 	}

@@ -22,6 +22,8 @@ type Record struct {
 	Type string
 	// Arguments is the resource's configuration as JSON.
 	Arguments string
+	// ID is real if the resource was refused only in a later step of its creation.
+	ID string
 	// ARN is empty unless it is made up.
 	ARN string
 	// Names lists the name, ID and ARN of a type in parentArguments, unless a part of the resource is real.

@@ -70,6 +70,7 @@ func (p *proxy) complete(ctx context.Context, r *Record, state object, seed stri
 			r.MadeUp = append(r.MadeUp, attribute)
 		}
 	}
+	r.ID = stringOf(state["id"])
 	return p.Records.save(r, state)
 }
 
