@@ -103,7 +103,8 @@ func TestCallersBehindGateways(t *testing.T) {
 		{"0.0.0.0/0", tableWith("169.254.171.0/24", "VpcLattice", "active"), ""},
 	} {
 		l := loadNetwork(t, groupFor(c.admitted), c.table)
-		if got := reach.Topology(l.view()).UnloadedWayIn(l.host("10.40.1.4"), 443); got != c.want {
+		got, ranges := reach.Topology(l.view()).UnloadedWayIn(l.host("10.40.1.4"), 443)
+		if got != c.want || (len(ranges) > 0) != (c.want != "") {
 			t.Errorf("%+v: got %q", c, got)
 		}
 	}

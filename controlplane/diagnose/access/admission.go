@@ -1,6 +1,10 @@
 package access
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/posternhq/postern/controlplane/model/reach"
+)
 
 // This file answers what the policies of a stage let through, including the requests that no dry run has tried.
 
@@ -43,6 +47,22 @@ func (r *StageResult) AdmitsOtherClients() bool {
 func (r *StageResult) AdmitsEndpoint(e *Endpoint) bool {
 	open := r.openings.ofStage(r.survey.endpointEntrance(e))
 	return e.serves(r.API) && !open.closed()
+}
+
+// UnloadedCallers names a gateway behind which hosts that are not loaded can connect to an endpoint for the stage, or
+// returns "". areAdmitted reports whether the policies may allow their requests.
+func (r *StageResult) UnloadedCallers() (gateway string, areAdmitted bool) {
+	for _, e := range r.survey.Endpoints() {
+		target, ranges := reach.UnloadedWayIn(r.survey.View, e.Key, e.VpcEndpoint)
+		if target == "" || !r.API.IsPrivate || !e.serves(r.API) {
+			continue
+		}
+		gateway = target
+		if open := r.openings.ofStage(r.survey.directEntrance(e, ranges...)); !open.closed() {
+			return gateway, true
+		}
+	}
+	return gateway, false
 }
 
 // AdmitsFrom reports whether a request may pass from a range of addresses through an endpoint, with any credentials.

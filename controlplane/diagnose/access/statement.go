@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/posternhq/postern/controlplane/diagnose/internal/distinct"
+	"github.com/posternhq/postern/controlplane/model/reach"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
@@ -18,7 +19,7 @@ import (
 // decidingRules returns what decides about access without showing in the callers' verdicts, so that its change changes the report.
 func (s *Survey) decidingRules(result *StageResult, stage *adminv1.CheckedStage) []string {
 	rules := slices.Concat(s.requiredCredentials(result.Stage), s.roleStatements(result), s.rulesWithinSubnets(result),
-		s.decidingStatements(result, stage))
+		s.decidingStatements(result, stage), s.unloadedRanges(result, stage))
 	slices.Sort(rules)
 	return slices.Compact(rules)
 }
@@ -74,6 +75,22 @@ func (s *Survey) rulesWithinSubnets(result *StageResult) (lines []string) {
 		}
 		for _, rule := range s.DividingRules(c.Client) {
 			lines = append(lines, rule.Description)
+		}
+	}
+	return lines
+}
+
+// unloadedRanges returns the ranges behind gateways that can connect to a stage which no other caller can call.
+func (s *Survey) unloadedRanges(result *StageResult, stage *adminv1.CheckedStage) (lines []string) {
+	getsThrough := func(c *adminv1.CallerAccess) bool { return hasVerdict(c, Verdict.GetsThrough) }
+	if !result.API.IsPrivate || slices.ContainsFunc(stage.GetCallers(), getsThrough) {
+		return nil
+	}
+	for _, e := range s.network.endpoints {
+		_, ranges := reach.UnloadedWayIn(s.View, e.Key, e.VpcEndpoint)
+		if len(ranges) > 0 && result.AdmitsEndpoint(e) {
+			slices.Sort(ranges)
+			lines = append(lines, "endpoint "+s.labels.of(e.GetVpcEndpointId())+" accepts "+strings.Join(slices.Compact(ranges), ", "))
 		}
 	}
 	return lines

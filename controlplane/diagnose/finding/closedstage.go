@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/posternhq/postern/controlplane/diagnose/access"
-	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/internal/display/progress"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
@@ -80,7 +79,10 @@ func closedStage(r *review) []problem {
 		p.cause = "Nobody can call the stage, because the policies refuse every caller that reaches it, even with credentials."
 		p.hopFix = fixes[hopkind.Policies]
 	}
-	if other := r.otherObstacle(example); other != nil {
+	if gateway, _ := r.result.UnloadedCallers(); gateway != "" && example != nil && !example.Enters() {
+		p.cause += " Callers behind " + gateway + " reach the endpoint, but the policies refuse them."
+		p.fix = fixes[hopkind.Policies] + " Or: " + passHop
+	} else if other := r.otherObstacle(example); other != nil {
 		second := r.stopOf(other, "Besides,")
 		p.cause += " " + second.cause
 		p.fix = passHop + " Or: " + expandFix(passHop, second.hopFix)
@@ -161,9 +163,9 @@ func (r *review) describeUnseenCallers() string {
 		if r.hasVPNGateway(e) && r.result.AdmitsEndpoint(e) {
 			return "callers behind the VPN gateway of " + r.Label(e.GetVpcId())
 		}
-		if target := reach.UnloadedWayIn(r.View, e.Key, e.VpcEndpoint); target != "" && r.result.AdmitsEndpoint(e) {
-			return "callers behind " + target
-		}
+	}
+	if gateway, areAdmitted := r.result.UnloadedCallers(); areAdmitted {
+		return "callers behind " + gateway
 	}
 	for _, s := range r.result.StandInsOnTheWay() {
 		if s.MayBringCallers && slices.ContainsFunc(r.Endpoints(), r.result.AdmitsEndpoint) {

@@ -122,17 +122,18 @@ func FromOutside(v *state.View, source netip.Addr, to Interface, port int32) []H
 	return Topology(v).Connect(topology.End{Address: source}, to.End(v), port)
 }
 
-// UnloadedWayIn returns the target of a route behind which hosts that are not loaded could connect to an endpoint, or "".
-// like is any key in the endpoint's account and region.
-func UnloadedWayIn(v *state.View, like *statev1.Key, e *ec2v1.VpcEndpoint) string {
+// UnloadedWayIn is topology.Network.UnloadedWayIn for all interfaces of an endpoint. like is any key in the endpoint's
+// account and region.
+func UnloadedWayIn(v *state.View, like *statev1.Key, e *ec2v1.VpcEndpoint) (target string, ranges []string) {
 	for _, id := range e.GetNetworkInterfaceIds() {
 		if at, found := interfaceByID(v, like, e.GetVpcId(), id); found {
-			if target := Topology(v).UnloadedWayIn(at.End(v), httpsPort); target != "" {
-				return target
+			if gateway, more := Topology(v).UnloadedWayIn(at.End(v), httpsPort); gateway != "" {
+				target = gateway
+				ranges = append(ranges, more...)
 			}
 		}
 	}
-	return ""
+	return target, ranges
 }
 
 func stops(hops []Hop) bool { return topology.Stops(hops) }

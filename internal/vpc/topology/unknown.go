@@ -3,6 +3,7 @@ package topology
 import (
 	"cmp"
 	"encoding/binary"
+	"math/bits"
 	"net/netip"
 	"slices"
 	"strings"
@@ -119,10 +120,13 @@ func (h Hop) byUnknownRule(rule *ec2v1.SecurityGroupRule) Hop {
 	return h
 }
 
-// UnloadedWayIn returns the target of a route, such as a VPN gateway, behind which a host that is not loaded could connect
-// to a port of a network interface. It returns "" if there is none.
-func (n *Network) UnloadedWayIn(to End, port int32) string {
-	for _, address := range to.distinguishedAddresses() {
+// UnloadedWayIn returns the ranges from which hosts that are not loaded could connect to a port of a network interface, and
+// the target of a route to them, such as a VPN gateway. The target is "" if there are none.
+func (n *Network) UnloadedWayIn(to End, port int32) (target string, ranges []string) {
+	addresses := append(to.distinguishedAddresses(), netip.AddrFrom4([4]byte{255, 255, 255, 255}))
+	slices.SortFunc(addresses, netip.Addr.Compare)
+	addresses = slices.Compact(addresses)
+	for i, address := range addresses[:len(addresses)-1] {
 		back, isUnknown := to.RouteIntoUnknown(address)
 		kind, _, _ := strings.Cut(back.LeadsTo, "-")
 		if !isUnknown || address.IsLinkLocalUnicast() || kind == "igw" || kind == "nat" {
@@ -132,10 +136,23 @@ func (n *Network) UnloadedWayIn(to End, port int32) string {
 		mayHaveGroups := kind == "pcx" || kind == "tgw"
 		isAdmitted := n.Ingress(from, to, port).Passes || mayHaveGroups && to.admitsForeignGroup(port)
 		if isAdmitted && n.ACLs(from, to, port).Passes {
-			return cmp.Or(back.LeadsTo, back.Subject)
+			target = cmp.Or(target, back.LeadsTo, back.Subject)
+			ranges = appendRanges(ranges, address, addresses[i+1])
 		}
 	}
-	return ""
+	return target, ranges
+}
+
+// appendRanges appends the CIDR blocks that cover the IPv4 addresses from first up to, but not including, end.
+func appendRanges(ranges []string, first, end netip.Addr) []string {
+	limit := binary.BigEndian.Uint32(end.AsSlice())
+	for at := binary.BigEndian.Uint32(first.AsSlice()); at < limit; {
+		hostBits := min(bits.TrailingZeros32(at), bits.Len32(limit-at)-1)
+		address := netip.AddrFrom4([4]byte(binary.BigEndian.AppendUint32(nil, at)))
+		ranges = append(ranges, netip.PrefixFrom(address, 32-hostBits).String())
+		at += 1 << hostBits
+	}
+	return ranges
 }
 
 // distinguishedAddresses returns the first address in, and the first address after, each IPv4 range in a host's routes and
