@@ -124,13 +124,16 @@ func (s *stack) failures() []*cfnv1.StackEvent {
 // pathResource matches the resource types that can lie on the path of a request, and nested stacks.
 var pathResource = pattern.Lazy(`AWS::(ApiGateway::|EC2::|ElasticLoadBalancingV2::|Route53|Serverless::|CloudFormation::Stack)`)
 
-// offPathResource matches the types among those of pathResource that no request passes.
-var offPathResource = pattern.Lazy(`^AWS::(ApiGateway::Documentation|Route53::(DNSSEC|KeySigningKey)|Route53RecoveryReadiness|` +
-	`Route53.*QueryLogging|Serverless::(StateMachine|SimpleTable|HttpApi|GraphQLApi)|EC2::(Capacity|FlowLog|Host|KeyPair|` +
-	`LaunchTemplate|NetworkInsights|NetworkPerformance|PlacementGroup|Snapshot|TrafficMirror|Volume|VPCEndpointConnectionNotification))`)
+// offPathTypes lists parts of the types among those of pathResource that no request passes.
+var offPathTypes = strings.Fields(`
+	ApiGateway::Documentation Route53::DNSSEC Route53::KeySigningKey Route53RecoveryReadiness QueryLogging
+	Serverless::StateMachine Serverless::SimpleTable Serverless::HttpApi Serverless::GraphQLApi
+	EC2::Capacity EC2::FlowLog EC2::Host EC2::KeyPair EC2::LaunchTemplate EC2::NetworkInsights EC2::NetworkPerformance
+	EC2::PlacementGroup EC2::Snapshot EC2::TrafficMirror EC2::Volume EC2::VPCEndpointConnectionNotification`)
 
 func isPartOfPath(kind string) bool {
-	return pathResource().MatchString(kind) && !offPathResource().MatchString(kind)
+	isOffPath := slices.ContainsFunc(offPathTypes, func(part string) bool { return strings.Contains(kind, part) })
+	return pathResource().MatchString(kind) && !isOffPath
 }
 
 // backendResource matches the types without which a backend can look broken.

@@ -81,9 +81,9 @@ func referencesOf(s sandbox.StandIn) string {
 var (
 	// identifier matches the attributes that only name a stand-in. A trace recognizes them where they matter.
 	identifier = pattern.Lazy(`(^|_)(arn|id|name|url|uri|endpoint|domain|distribution)$`)
-	// accessArgument matches the arguments of APIs, functions and roles that decide who can call.
-	accessArgument = pattern.Lazy(`^(count|for_each|authorization|api_key_required|disable_execute_api_endpoint|role|` +
-		`endpoint_configuration|vpc_config|subnet_id|vpc_security_group_ids|principal|source_arn|permissions_boundary)$|policy`)
+	// accessArguments lists the arguments of APIs, functions and roles that decide who can call, other than policies.
+	accessArguments = strings.Fields(`count for_each authorization api_key_required disable_execute_api_endpoint role
+		endpoint_configuration vpc_config subnet_id vpc_security_group_ids principal source_arn permissions_boundary`)
 	// inertArgument matches the arguments of network resources that decide nothing.
 	inertArgument = pattern.Lazy(`^(tags|description|comment|access_logs|connection_logs|private_key|certificate_.*)$`)
 	// locatableType matches the types whose attributes show the cluster whether they are on the way to an API.
@@ -104,7 +104,7 @@ func couldDecide(r sandbox.Dependent, in sandbox.Input) bool {
 	case isOfAPI && in.Argument == "body":
 		return strings.Contains(fmt.Sprint(r.Instances), "x-amazon-apigateway-policy")
 	case isOfAPI || effect == projectcheck.MayMatter:
-		return accessArgument().MatchString(in.Argument)
+		return slices.Contains(accessArguments, in.Argument) || strings.Contains(in.Argument, "policy")
 	}
 	return !inertArgument().MatchString(in.Argument)
 }

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"slices"
 	"strings"
 	"unicode"
 
@@ -24,27 +25,42 @@ type StandIn struct {
 	MayBringCallers bool
 }
 
-// These patterns match a type of CloudFormation or Terraform, in lower case and without separators.
+// These lists hold parts of the types of CloudFormation and Terraform, in lower case and without separators.
 var (
-	// passiveType matches the types that only watch, describe or store what they refer to, and data sources.
-	passiveType = pattern.Lazy(`^data|flowlog|networkinsights|logging|querylog|documentation|^aws(cc)?(` +
-		`cloudwatch([^e]|$)|logs|xray|cloudtrail|config|applicationinsights|applicationsignals|internetmonitor|synthetics|rum|` +
-		`shield|budgets|resourcegroups|ssm|secretsmanager|appconfig|cognito|s3|kms|dynamodb|acm|certificatemanager|ses|cdk)`)
-	carrierType = pattern.Lazy(`vpn|verifiedaccess|transitgateway|firewall|vpclattice|networkmanager|directconnect|^awsdx|peering|` +
-		`route|securitygroup|networkacl|prefixlist|vpcendpoint|^aws(cc)?iam`)
-	entranceType = pattern.Lazy(`cloudfront|globalaccelerator|apigatewayv2|vpn|verifiedaccess|vpclattice|vpcendpointservice|networkmanager`)
+	// passiveServices only watch, describe or store what they refer to. So do data sources, and the types with passiveWords.
+	passiveServices = strings.Fields(`acm appconfig applicationinsights applicationsignals budgets cdk certificatemanager
+		cloudtrail cloudwatch cognito config dynamodb internetmonitor kms logs resourcegroups rum s3 secretsmanager ses shield
+		ssm synthetics xray`)
+	passiveWords = strings.Fields("documentation flowlog logging networkinsights querylog")
+	carrierWords = strings.Fields(`awsdx awsiam directconnect firewall networkacl networkmanager peering prefixlist route
+		securitygroup transitgateway verifiedaccess vpcendpoint vpclattice vpn`)
+	entranceWords = strings.Fields(`apigatewayv2 cloudfront globalaccelerator networkmanager verifiedaccess vpcendpointservice
+		vpclattice vpn`)
 )
+
+func containsAnyWord(kind string, words []string) bool {
+	return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(kind, word) })
+}
+
+func isPassive(kind string) bool {
+	// Terraform names the types of EventBridge, which can call an API, after CloudWatch.
+	if strings.HasPrefix(kind, "awscloudwatchevent") {
+		return false
+	}
+	return strings.HasPrefix(kind, "data") || containsAnyWord(kind, passiveWords) ||
+		slices.ContainsFunc(passiveServices, func(service string) bool { return strings.HasPrefix(kind, "aws"+service) })
+}
 
 func (s *Survey) readStandIns(ofRequest []*adminv1.StandIn) (all []StandIn) {
 	add := func(subject, name, kind, arguments string) {
 		kind = strings.NewReplacer("::", "", "_", "").Replace(strings.ToLower(kind))
-		if !passiveType().MatchString(kind) {
+		if !isPassive(kind) {
 			all = append(all, StandIn{
 				Subject:         subject,
 				Name:            name,
 				words:           wordsOf(arguments),
-				carriesTraffic:  carrierType().MatchString(kind),
-				MayBringCallers: entranceType().MatchString(kind),
+				carriesTraffic:  containsAnyWord(kind, carrierWords),
+				MayBringCallers: containsAnyWord(kind, entranceWords),
 			})
 		}
 	}

@@ -23,6 +23,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/protobuf/types/known/emptypb"
+
+	"github.com/posternhq/postern/internal/channel"
 )
 
 // Config configures a proxy.
@@ -88,7 +90,7 @@ func (p *proxy) listen(ctx context.Context, handshake string) (string, error) {
 	if !hasPrefix || !hasSuffix {
 		return "", errors.ErrUnsupported
 	}
-	conn, err := grpc.NewClient("unix:"+socket, grpc.WithTransportCredentials(insecure.NewCredentials()),
+	conn, err := channel.ToCluster("unix:"+socket, insecure.NewCredentials(),
 		grpc.WithNoProxy(), grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)))
 	if err != nil {
 		return "", err
