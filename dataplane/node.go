@@ -126,7 +126,13 @@ func New(cfg Config) (*Node, error) {
 	cfg.DrainTimeout = cmp.Or(cfg.DrainTimeout, edge.DefaultDrainTimeout)
 	n := &Node{cfg: cfg}
 	logger := cfg.Logger.With("node", cfg.ID)
-	keeper, err := listen.NewKeeper(listen.KeeperConfig{Dir: cfg.Dir, Sign: n.sign, Issuer: cfg.Identity.Issuer, Logger: logger})
+	keeper, err := listen.NewKeeper(listen.KeeperConfig{
+		Dir:    cfg.Dir,
+		Faults: cfg.Faults,
+		Sign:   n.sign,
+		Issuer: cfg.Identity.Issuer,
+		Logger: logger,
+	})
 	if err != nil {
 		return nil, err
 	}

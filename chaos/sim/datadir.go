@@ -54,13 +54,17 @@ func (d *dataDir) hasFault(effect fault.Effect) bool {
 	return slices.ContainsFunc(d.faults, func(f fault.Fault) bool { return f.Effect == effect })
 }
 
-// applyFaults waits while the disk hangs.
-func (d *dataDir) applyFaults(writes bool) error {
+func (d *dataDir) waitWhileHung() {
 	for d.hasFault(fault.Hang) {
 		d.countHit(fault.Hang)
 		sleep(d.p, 50*time.Millisecond)
 	}
-	if writes && d.hasFault(fault.Full) {
+}
+
+// beginWrite waits while the disk hangs, and fails if the disk is full.
+func (d *dataDir) beginWrite() error {
+	d.waitWhileHung()
+	if d.hasFault(fault.Full) {
 		d.countHit(fault.Full)
 		return syscall.ENOSPC
 	}
@@ -73,7 +77,7 @@ func (d *dataDir) MkdirAll(string) error { return nil }
 // Open implements durable.Files.
 func (d *dataDir) Open(path string, create bool) (durable.File, error) {
 	if create {
-		if err := d.applyFaults(true); err != nil {
+		if err := d.beginWrite(); err != nil {
 			return nil, err
 		}
 		d.files[path] = &file{}
@@ -96,6 +100,7 @@ func (d *dataDir) ReadFile(path string) ([]byte, error) {
 
 // Rename implements durable.Files.
 func (d *dataDir) Rename(from, to string) error {
+	d.waitWhileHung()
 	f := d.files[from]
 	if f == nil {
 		return fs.ErrNotExist
@@ -107,6 +112,7 @@ func (d *dataDir) Rename(from, to string) error {
 
 // Remove implements durable.Files.
 func (d *dataDir) Remove(path string) error {
+	d.waitWhileHung()
 	if d.files[path] == nil {
 		return fs.ErrNotExist
 	}
@@ -116,9 +122,9 @@ func (d *dataDir) Remove(path string) error {
 
 // SyncFolder implements durable.Files.
 func (d *dataDir) SyncFolder(string) error {
-	err := d.applyFaults(false)
+	d.waitWhileHung()
 	d.durable = maps.Clone(d.files)
-	return err
+	return nil
 }
 
 type openFile struct {
@@ -138,7 +144,7 @@ func (o openFile) ReadAt(b []byte, at int64) (int, error) {
 }
 
 func (o openFile) WriteAt(b []byte, at int64) (int, error) {
-	if err := o.dir.applyFaults(true); err != nil {
+	if err := o.dir.beginWrite(); err != nil {
 		return 0, err
 	}
 	if rollPowerFailure(o.dir.p, o.dir.faults, o.dir.countHit) {
@@ -153,6 +159,7 @@ func (o openFile) WriteAt(b []byte, at int64) (int, error) {
 }
 
 func (o openFile) Truncate(size int64) error {
+	o.dir.waitWhileHung()
 	o.data = o.data[:size]
 	o.synced = min(o.synced, len(o.data))
 	return nil
@@ -161,9 +168,7 @@ func (o openFile) Truncate(size int64) error {
 func (o openFile) Size() (int64, error) { return int64(len(o.data)), nil }
 
 func (o openFile) Sync() error {
-	if err := o.dir.applyFaults(false); err != nil {
-		return err
-	}
+	o.dir.waitWhileHung()
 	for _, f := range o.dir.faults {
 		if f.Effect == fault.Slow {
 			o.dir.countHit(fault.Slow)

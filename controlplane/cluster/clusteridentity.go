@@ -21,6 +21,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/file/durable"
 	"github.com/posternhq/postern/internal/sched"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
@@ -95,7 +96,9 @@ const (
 
 // clusterFile stores a node's Identity. An ID never changes once it is stored.
 type clusterFile struct {
-	path    string
+	path string
+	// faults may be nil.
+	faults  *fault.Set
 	current atomic.Pointer[Identity]
 
 	// mu serializes writes.
@@ -142,7 +145,7 @@ func (f *clusterFile) setUnlessIdentified(identity Identity) error {
 	if err != nil {
 		return fmt.Errorf("encode the cluster's identity: %w", err)
 	}
-	if err := durable.WriteFile(durable.Host{}, f.path, data); err != nil {
+	if err := durable.WriteFile(f.faults.Files(durable.Host{}), f.path, data); err != nil {
 		return fmt.Errorf("write the cluster's identity: %w", err)
 	}
 	f.current.Store(&identity)

@@ -53,6 +53,12 @@ func (l faultyLog) GetLog(index uint64, log *raft.Log) error {
 	return l.LogStore.GetLog(index, log)
 }
 
+// DeleteRange implements raft.LogStore.
+func (l faultyLog) DeleteRange(from, to uint64) error {
+	l.disk.Disk(fault.Modify)
+	return l.LogStore.DeleteRange(from, to)
+}
+
 // Set implements raft.StableStore.
 func (l faultyLog) Set(key, value []byte) error {
 	return l.writeWithFaults(value, func([]byte) error { return l.LogStore.Set(key, value) })
@@ -77,6 +83,7 @@ func (s faultySnapshots) Create(
 	configurationIndex uint64,
 	t raft.Transport,
 ) (raft.SnapshotSink, error) {
+	s.disk.Disk(fault.Modify)
 	sink, err := s.SnapshotStore.Create(version, index, term, configuration, configurationIndex, t)
 	if err != nil {
 		return nil, err

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/file/durable"
 )
 
@@ -66,6 +67,8 @@ func readIdentity(path string) (found nodeIdentity, err error) {
 // identityFile guards the identity and persists each change before it takes effect.
 type identityFile struct {
 	path string
+	// faults may be nil.
+	faults *fault.Set
 	// currentID holds ID. Readers must not wait for mu, which is locked while the file is written.
 	currentID atomic.Pointer[string]
 	// wantsVote is true if Suffrage is suffrageVoter. Its readers must not wait for mu either.
@@ -239,7 +242,7 @@ func (f *identityFile) write() error {
 	if err != nil {
 		return fmt.Errorf("encode the node's identity: %w", err)
 	}
-	if err := durable.WriteFile(durable.Host{}, f.path, data); err != nil {
+	if err := durable.WriteFile(f.faults.Files(durable.Host{}), f.path, data); err != nil {
 		return fmt.Errorf("write the node's identity: %w", err)
 	}
 	return nil

@@ -114,6 +114,8 @@ func New(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	id.faults = cfg.Disk
+	clusterID.faults = cfg.Disk
 	n := &Node{
 		cfg:        cfg,
 		store:      state.NewWithKeyring(cfg.Keyring),

@@ -15,6 +15,7 @@ import (
 
 	"github.com/posternhq/postern/dataplane/compile"
 	"github.com/posternhq/postern/dataplane/vpce"
+	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/file/stall"
 )
 
@@ -168,7 +169,10 @@ func (k *Keeper) forgetDomains(but map[string]*tls.Certificate) {
 	for _, f := range files {
 		if !keep[f.Name()] {
 			// Ignore errors. The removal is retried the next time the domain names change.
-			_ = k.disk.Do(func() error { return os.Remove(filepath.Join(k.domainFolder(), f.Name())) })
+			_ = k.disk.Do(func() error {
+				k.cfg.Faults.Disk(fault.Modify)
+				return os.Remove(filepath.Join(k.domainFolder(), f.Name()))
+			})
 		}
 	}
 }

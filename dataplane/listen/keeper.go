@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/internal/clock"
+	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/file/stall"
 	"github.com/posternhq/postern/internal/pki"
 	"github.com/posternhq/postern/internal/sched"
@@ -31,6 +32,8 @@ import (
 type KeeperConfig struct {
 	// Dir is the edge's data folder. If it is empty, the key and the certificates stay in memory.
 	Dir string
+	// Faults holds the faults of the disk that contains Dir. It may be nil.
+	Faults *fault.Set
 	// Sign sends a certificate request (PKCS #10, DER) to the cluster's CA and
 	// returns the signed chain, leaf first.
 	Sign func(ctx context.Context, csr []byte) ([][]byte, error)
@@ -147,6 +150,7 @@ func (k *Keeper) saveChain(file string, chain [][]byte) error {
 		return nil
 	}
 	return k.disk.Do(func() error {
+		k.cfg.Faults.Disk(fault.Modify)
 		if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 			return err
 		}

@@ -16,6 +16,8 @@ const (
 	Read Operation = iota
 	Write
 	Sync
+	// Modify creates, renames, truncates or deletes a file.
+	Modify
 )
 
 // diskFaults is the combined effect of all faults on a disk.
@@ -72,7 +74,7 @@ type Outcome struct {
 }
 
 // Disk is called before each file operation. It blocks while the disk is slow or hung, at most until that
-// fault ends, and then returns the operation's outcome.
+// fault ends, and then returns the operation's outcome. As on a frozen file system, only reads pass a hung disk.
 func (s *Set) Disk(op Operation) Outcome {
 	if s == nil {
 		return Outcome{}

@@ -1,6 +1,10 @@
 package fault
 
-import "os"
+import (
+	"os"
+
+	"github.com/posternhq/postern/internal/file/durable"
+)
 
 // File is an open file that is read and written at offsets, such as a file of the Raft log.
 type File interface {
@@ -57,6 +61,41 @@ func (f faultyFile) Sync() error {
 		return out.Err
 	}
 	return f.File.Sync()
+}
+
+// Files wraps a file system so that every change of a directory waits while the disk hangs. A nil Set returns inner.
+func (s *Set) Files(inner durable.Files) durable.Files {
+	if s == nil {
+		return inner
+	}
+	return hangingFiles{inner, s}
+}
+
+type hangingFiles struct {
+	durable.Files
+	set *Set
+}
+
+func (f hangingFiles) Open(path string, create bool) (durable.File, error) {
+	if create {
+		f.set.Disk(Modify)
+	}
+	return f.Files.Open(path, create)
+}
+
+func (f hangingFiles) Rename(from, to string) error {
+	f.set.Disk(Modify)
+	return f.Files.Rename(from, to)
+}
+
+func (f hangingFiles) Remove(path string) error {
+	f.set.Disk(Modify)
+	return f.Files.Remove(path)
+}
+
+func (f hangingFiles) SyncFolder(dir string) error {
+	f.set.Disk(Modify)
+	return f.Files.SyncFolder(dir)
 }
 
 // PowerOff terminates this process immediately, without any cleanup.

@@ -255,8 +255,8 @@ func New(cfg Config) (*Client, error) {
 	c.cluster.Store(c.loadCluster())
 	// A process that is starting serves nothing yet, so only later operations need a time limit.
 	c.disk = &stall.Guard{Sched: cfg.Sched}
-	c.unguarded = cfg.Files
-	c.cfg.Files = c.disk.Files(cfg.Files)
+	c.unguarded = cfg.Faults.Files(cfg.Files)
+	c.cfg.Files = c.disk.Files(c.unguarded)
 	return c, nil
 }
 

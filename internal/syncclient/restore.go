@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/posternhq/postern/internal/delivery"
+	"github.com/posternhq/postern/internal/fault"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
@@ -192,9 +193,12 @@ func (c *Client) restore() error {
 		_ = f.Close()
 		return nil
 	}
-	if err := f.Truncate(out.end); err != nil {
-		_ = f.Close()
-		return fmt.Errorf("cut cache: %w", err)
+	if out.end < size {
+		c.cfg.Faults.Disk(fault.Modify)
+		if err := f.Truncate(out.end); err != nil {
+			_ = f.Close()
+			return fmt.Errorf("cut cache: %w", err)
+		}
 	}
 	c.cache = &cache{envelope: c.envelope, f: c.disk.File(withFaults(f, c.cfg.Faults)), size: out.end, base: out.base}
 	c.set = out.set

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/file/durable"
 	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
 )
@@ -21,7 +22,8 @@ import (
 type folder struct {
 	dir string
 	// full returns an error if the disk must not take any more content.
-	full func() error
+	full   func() error
+	faults *fault.Set
 	// refused is when content was last refused for lack of space, or nil.
 	refused atomic.Pointer[time.Time]
 
@@ -52,6 +54,7 @@ type saved struct {
 // save stores the content that it reads. If want is not nil, the content must have that digest. No file is
 // left after an error.
 func (f *folder) save(from io.Reader, want *digest) (_ *saved, err error) {
+	f.faults.Disk(fault.Modify)
 	if err := f.create(); err != nil {
 		return nil, err
 	}
@@ -74,6 +77,7 @@ func (f *folder) save(from io.Reader, want *digest) (_ *saved, err error) {
 	if want != nil && d != *want {
 		return nil, errDamaged
 	}
+	f.faults.Disk(fault.Sync)
 	if err := file.Sync(); err != nil {
 		return nil, err
 	}
@@ -192,6 +196,7 @@ func (f *folder) remove(name string, now time.Time) error {
 	if sum, _ := hex.DecodeString(name); len(sum) == sha256.Size {
 		delete(f.recorded, digest(sum))
 	}
+	f.faults.Disk(fault.Modify)
 	return os.Remove(path)
 }
 

@@ -25,6 +25,7 @@ import (
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/sched"
 	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
 )
@@ -37,6 +38,8 @@ type Config struct {
 	Dir string
 	// Full returns an error if the disk must not take any more content.
 	Full func() error
+	// Faults holds the faults of the disk that contains Dir. It may be nil.
+	Faults *fault.Set
 	// Members returns the nodes of the cluster, those most likely to respond first.
 	Members func(context.Context) []Member
 	// Store is this node's own state.
@@ -81,7 +84,7 @@ func New(cfg Config) *Objects {
 	return &Objects{
 		cfg:    cfg,
 		s3:     s3v1.NewS3Client(cfg.Conn),
-		folder: folder{dir: cfg.Dir, full: cfg.Full, recorded: map[digest]time.Time{}},
+		folder: folder{dir: cfg.Dir, full: cfg.Full, faults: cfg.Faults, recorded: map[digest]time.Time{}},
 		audits: make(chan chan struct{}),
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/sched"
 )
 
@@ -53,6 +54,7 @@ func (f *folder) reclaim(now time.Time, needed digests) error {
 		case now.Sub(unusedSince) >= reclaimDelay:
 			delete(f.recorded, d)
 			f.verified.Delete(d)
+			f.faults.Disk(fault.Modify)
 			if err := os.Remove(f.path(d)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err
 			}
