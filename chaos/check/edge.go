@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -34,11 +35,38 @@ func (f *monotonicVersionChecker) add(l history.Line) {
 		m = &versionMaxima{}
 		f.edges[l.Target] = m
 	}
-	if newer, ok := m.highestBefore(l.Call); ok && newer.Version > l.Version {
+	if newer, ok := m.highestBefore(l.Call); ok && newer.Version > l.Version && !f.faults.restartedOnHungDisk(l.Target) {
 		f.recordViolation(fmt.Sprintf("%s went back from version %d to %d", l.Target, newer.Version, l.Version), newer, l)
 	}
 	f.countObservation()
 	m.add(l)
+}
+
+// restartedOnHungDisk reports whether a process has recently been stopped while its disk hung. Guarantee 3 has an
+// exception for that case, because the process could not delete its stored snapshot.
+func (f *faultTracker) restartedOnHungDisk(name string) bool {
+	var hangs, exits []history.Line
+	for _, l := range slices.AppendSeq(slices.Clone(f.recentlyEnded), maps.Values(f.active)) {
+		parsed, err := fault.Parse(l.Value)
+		if _, isActive := f.active[l.Key]; isActive {
+			l.Return = math.MaxInt64
+		}
+		switch {
+		case !l.FaultAffects(name):
+		case parsed.Kind == fault.Disk && parsed.Effect == fault.Hang:
+			hangs = append(hangs, l)
+		// Operations such as a restart are recorded like faults, but do not parse as faults.
+		case err != nil, parsed.Kind == fault.Process && parsed.Effect != fault.Pause:
+			exits = append(exits, l)
+		}
+	}
+	for _, hang := range hangs {
+		overlaps := func(exit history.Line) bool { return exit.Call <= hang.Return && hang.Call <= exit.Return }
+		if slices.ContainsFunc(exits, overlaps) {
+			return true
+		}
+	}
+	return false
 }
 
 // atomicityChecker checks guarantee 4: an edge handles each request with a single version of the configuration.

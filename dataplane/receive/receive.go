@@ -129,8 +129,10 @@ type Config struct {
 type Receiver struct {
 	cfg    Config
 	client *syncclient.Client
+
 	// table is the latest compiled configuration. Only Run's goroutine may access it.
-	table *compile.Table
+	table     *compile.Table
+	installer withholdingInstaller
 	// gone is true once the edge has been removed from the cluster.
 	gone atomic.Bool
 }
@@ -141,6 +143,7 @@ func New(cfg Config) (*Receiver, error) {
 		return nil, errors.New("receive: an Installer is required")
 	}
 	r := &Receiver{cfg: cfg}
+	r.installer.inner = cfg.Installer
 	var err error
 	config := syncclient.Config{
 		Domain:  syncv1.Domain_DOMAIN_EDGE,
@@ -161,7 +164,7 @@ func New(cfg Config) (*Receiver, error) {
 		Dial:         cfg.Dial,
 		Verify:       cfg.Verify,
 		Install:      r.install,
-		Suspend:      func() { cfg.Installer.Install(nil) },
+		Start:        r.installer.release,
 		Answer:       r.answer,
 		Certificates: cfg.Certificates,
 		Lacks:        cfg.Lacks,
@@ -204,7 +207,7 @@ func (r *Receiver) Run(ctx context.Context) error {
 func (r *Receiver) install(u delivery.Update) []delivery.Rejection {
 	table, rejections := compile.Compile(r.table, u)
 	r.table = table
-	r.cfg.Installer.Install(table)
+	r.installer.Install(table)
 	return rejections
 }
 
@@ -265,7 +268,12 @@ func (r *Receiver) answer(q *syncv1.Query) *syncv1.Answer {
 const maxDecisionID = 64
 
 // Index returns the configuration version that the edge is serving, or 0 if it has none.
-func (r *Receiver) Index() uint64 { return r.client.Index() }
+func (r *Receiver) Index() uint64 {
+	if r.client.CheckStarted() != nil {
+		return 0
+	}
+	return r.client.Index()
+}
 
 // Server returns the control-plane node in use, or "" if there is none.
 func (r *Receiver) Server() string { return r.client.Server() }
@@ -288,11 +296,11 @@ func (r *Receiver) Ready() error {
 	if r.gone.Load() {
 		return syncclient.ErrRemoved
 	}
-	if r.client.Suspended() {
-		return syncclient.ErrSuspended
-	}
-	if r.Index() == 0 {
+	if r.client.Index() == 0 {
 		return errors.New("no verified snapshot yet")
+	}
+	if err := r.client.CheckStarted(); err != nil {
+		return err
 	}
 	if r.cfg.Ephemeral && r.client.Stale() {
 		return errors.New("no contact with the control plane within --max-staleness")

@@ -154,6 +154,8 @@ func (r *Receiver) Run(ctx context.Context) error {
 	for _, task := range []func() error{
 		func() error {
 			defer stopFollowing()
+			// Queries wait in the sockets meanwhile, which is better than SERVFAIL.
+			r.cfg.Sched.Wait(ctx, sched.Forever, r.client.Started())
 			return r.cfg.Server.Run(ctx)
 		},
 		func() error {
@@ -206,8 +208,8 @@ var (
 
 // checkServing returns an error while the server must not answer.
 func (r *Receiver) checkServing() error {
-	if r.client.Suspended() {
-		return syncclient.ErrSuspended
+	if err := r.client.CheckStarted(); err != nil {
+		return err
 	}
 	if r.cfg.MaxStaleness > 0 {
 		return r.checkLease()

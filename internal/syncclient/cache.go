@@ -273,23 +273,22 @@ func (c *Client) closeCache() {
 // keep writes a change to the cache file before the change is used. It does nothing if there is no data
 // directory. If the write fails or stalls, keep deletes the cache. After a restart the process then has no data
 // until it reaches the control plane, which is better than serving an old version.
-func (c *Client) keep(ch *change) error {
-	if c.cacheOutdated {
-		if err := c.invalidateCache(); err != nil {
-			return err
-		}
-	}
+func (c *Client) keep(ch *change) {
 	if c.cfg.Dir == "" || c.cache == nil && !ch.update.Full {
-		return nil
+		return
 	}
-	err := c.write(ch)
-	if err == nil {
-		c.mended()
-		return nil
+	if c.isCacheOutdated() {
+		// The deletion in progress would remove a new cache too.
+		c.lostCache(errors.New("the earlier cache is still being deleted"))
+		return
 	}
-	c.lostCache(err)
-	c.cfg.Logger.Error("can't write the cache; deleting it", "version", ch.update.Index, "error", err)
-	return c.invalidateCache()
+	if err := c.write(ch); err != nil {
+		c.lostCache(err)
+		c.cfg.Logger.Error("can't write the cache; deleting it", "version", ch.update.Index, "error", err)
+		c.invalidateCache(c.set.index + 1)
+		return
+	}
+	c.mended()
 }
 
 func (c *Client) write(ch *change) error {

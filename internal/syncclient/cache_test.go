@@ -174,12 +174,10 @@ func newSealedClient(t testing.TB, dir string, m *mirror, keys Sealer) *Client {
 func take(t testing.TB, c *Client, parts ...*syncv1.Snapshot) {
 	t.Helper()
 	ch, err := c.set.verify(domain, parts, c.cfg.Verify)
-	if err == nil {
-		err = c.install(ch)
-	}
 	if err != nil {
 		t.Fatal(err)
 	}
+	c.install(ch)
 }
 
 // restart reopens the directory and returns the client with the restored resources.

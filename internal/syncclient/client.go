@@ -63,9 +63,9 @@ type Config struct {
 	// Install applies an update. It returns all resources whose latest version could not be applied,
 	// including those of earlier updates.
 	Install func(delivery.Update) []delivery.Rejection
-	// Suspend makes the process refuse all requests until the next call of Install. It may be nil if the owner
-	// checks Client.Suspended instead.
-	Suspend func()
+	// Start is called once, when the process may begin to serve what Install has received. It can be concurrent with
+	// Install, and may be nil. See startup.go.
+	Start func()
 	// Lacks returns the resources that are installed but not in effect because of a problem on this
 	// machine. They are reported as rejected while that lasts. Lacks may be nil.
 	Lacks func() []delivery.Rejection
@@ -148,11 +148,9 @@ type Client struct {
 	disk      *stall.Guard
 	unguarded durable.Files
 
-	// Only Run's goroutine uses the following nine fields.
+	// Only Run's goroutine uses the following eight fields.
 	set   *set
 	cache *cache
-	// cacheOutdated is true if the cache could not be deleted. No version may be installed until it is.
-	cacheOutdated bool
 	// stopped is closed when Run's context ends.
 	stopped <-chan struct{}
 	// mending tracks the attempts to rebuild the cache after a disk failure. See degraded.go.
@@ -172,8 +170,13 @@ type Client struct {
 
 	// degraded describes why the disk cache is not working. It is nil while the cache works.
 	degraded atomic.Pointer[string]
-	// suspended is true while the process must refuse all requests. See disk.go.
-	suspended atomic.Bool
+	// outdatedSince is the first version that the cache lacks while the cache awaits its deletion, and otherwise 0.
+	outdatedSince atomic.Uint64
+	// unconfirmedSince is the first version after the restored cache, or 0 once a leader has confirmed the client's version.
+	unconfirmedSince atomic.Uint64
+	// started is closed when Config.Start has returned.
+	started   chan struct{}
+	startOnce sync.Once
 
 	// index is written under mu, together with rejected.
 	index atomic.Uint64
@@ -240,6 +243,7 @@ func New(cfg Config) (*Client, error) {
 		set:      newSet(),
 		places:   slices.Clone(cfg.Places),
 		shown:    map[string]PlaceVersion{},
+		started:  make(chan struct{}),
 	}
 	if cfg.Usage != nil {
 		cfg.Usage.Wake(c.wake)
@@ -350,7 +354,9 @@ func (c *Client) Run(ctx context.Context) error {
 	var logged time.Time
 	on := c.cfg.Sched
 	rotation := serverRotation{client: c}
-	for server := rotation.next(""); ; server = rotation.next(server) {
+	first, endStartup := c.beginStartup(ctx, rotation.next(""))
+	defer endStartup()
+	for server := first; ; server = rotation.next(server) {
 		began := on.Now()
 		spoke, err := c.follow(ctx, server)
 		switch {
@@ -404,13 +410,10 @@ func (c *Client) Run(ctx context.Context) error {
 }
 
 // install persists a verified change and then puts it into use.
-func (c *Client) install(ch *change) error {
-	if err := c.keep(ch); err != nil {
-		return err
-	}
+func (c *Client) install(ch *change) {
+	c.keep(ch)
 	c.set.commit(ch)
 	c.use(ch.update)
-	return nil
 }
 
 // use passes an update to Config.Install and records the rejections.
@@ -419,7 +422,6 @@ func (c *Client) use(u delivery.Update) {
 	for _, r := range c.cfg.Install(u) {
 		rejected[r.Resource] = r.Reason
 	}
-	c.suspended.Store(false)
 	c.rewound = u.Rewind
 	c.mu.Lock()
 	before := c.rejected

@@ -49,13 +49,10 @@ type restoredError struct{ cluster *syncv1.Cluster }
 func (e restoredError) Error() string { return "the node belongs to " + lineage.Describe(e.cluster) }
 
 // rewind makes the client join a restored cluster like a process without data, because two restored clusters can use
-// the same versions for different contents. It returns errResubscribe if it succeeds. No stream may be open.
+// the same versions for different contents. It returns errResubscribe. No stream may be open.
 func (c *Client) rewind(cluster *syncv1.Cluster) error {
 	// Delete the cache first, so that no crash leaves the old versions under the new identity.
-	if err := c.invalidateCache(); err != nil {
-		c.lostCache(err)
-		return fmt.Errorf("leave the earlier cluster: %w", err)
-	}
+	c.invalidateCache(1)
 	c.adopt(cluster)
 	c.set = newSet()
 	c.leaseStart.Store(0)
@@ -142,6 +139,9 @@ func (c *Client) adopt(cluster *syncv1.Cluster) {
 func (c *Client) saveCluster(cluster *syncv1.Cluster) error {
 	if c.cfg.Dir == "" {
 		return nil
+	}
+	if c.isCacheOutdated() {
+		return errCacheOutdated
 	}
 	data, err := json.Marshal(storedCluster{
 		ID:               cluster.GetId(),

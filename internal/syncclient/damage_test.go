@@ -5,8 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-
-	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
 // A damaged frame in the middle of the file was synced, and the following version was acknowledged, so the
@@ -22,13 +20,7 @@ func TestDamageThatCantBeATornWrite(t *testing.T) {
 			if i == 0 {
 				step = o.full()
 			}
-			ch, err := c.set.verify(domain, []*syncv1.Snapshot{step}, verifySignature)
-			if err == nil {
-				err = c.install(ch)
-			}
-			if err != nil {
-				t.Fatal(err)
-			}
+			take(t, c, step)
 		}
 		if err := c.cache.close(); err != nil {
 			t.Fatal(err)

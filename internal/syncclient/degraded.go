@@ -52,10 +52,9 @@ type diskProbe struct {
 // and whatever Config.Degraded reports. It is empty if the client is healthy.
 func (c *Client) Degraded() string {
 	var reasons []string
-	if c.Suspended() {
-		reasons = append(reasons, ErrSuspended.Error())
-	}
-	if reason := c.degraded.Load(); reason != nil {
+	if c.isCacheOutdated() {
+		reasons = append(reasons, "applies changes from memory, but "+errCacheOutdated.Error())
+	} else if reason := c.degraded.Load(); reason != nil {
 		reasons = append(reasons, *reason)
 	}
 	if c.cfg.Degraded != nil {
@@ -91,6 +90,9 @@ func (c *Client) mends() bool {
 	if c.mending.at.IsZero() || c.mending.ask || c.cfg.Sched.Now().Before(c.mending.at) {
 		// The cache is not lost, the resources were already requested and may still be arriving, or it is
 		// too early.
+		return false
+	}
+	if c.isCacheOutdated() {
 		return false
 	}
 	if c.mending.probe == nil {

@@ -3,7 +3,6 @@ package syncclient
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/posternhq/postern/internal/fault"
@@ -12,60 +11,50 @@ import (
 	"github.com/posternhq/postern/internal/sched"
 )
 
-// A version that cannot be saved may be used only after the cache has been deleted, because a restart would otherwise
-// return to the cached version. If the disk does not even delete the cache, the process can use neither version: the
-// old one may admit callers that the new one has revoked. The process is then suspended, and refuses all requests.
+// If a version cannot be saved, the cache is deleted, because a restart would otherwise return to the cached version.
+// If the disk does not even delete the cache, the process still applies each version from memory: its old version may
+// admit callers that have been revoked, and refusing all requests would turn one storage incident into an outage of all
+// edges. Until the cache is gone, the process reports its new versions as pending, so no wait relies on them.
 
-// deletionPatience is how long deleting the cache may take before the process is suspended.
-const deletionPatience = 5 * time.Second
+const (
+	// deletionPatience is how long a version waits for the deletion of the cache.
+	deletionPatience = 500 * time.Millisecond
+	// finalWritePatience is the extra time that the last operation on the data directory may take.
+	finalWritePatience = 5 * time.Second
+)
 
-// ErrSuspended describes a process for which Client.Suspended returns true.
-var ErrSuspended = errors.New("refuses all requests until its disk works again, because it can't delete its outdated cache")
+var errCacheOutdated = errors.New("can't delete its outdated snapshot, to which a restart could return; repair its disk")
 
-// Suspended reports whether the process must refuse all requests until the next call of Config.Install.
-func (c *Client) Suspended() bool { return c.suspended.Load() }
+func (c *Client) isCacheOutdated() bool { return c.outdatedSince.Load() != 0 }
 
-func (c *Client) suspend(cause error) {
-	if c.suspended.Swap(true) {
+// invalidateCache deletes the cache, which lacks the versions from since on. If the disk fails or hangs, the deletion
+// continues in the background until Run's context ends.
+func (c *Client) invalidateCache(since uint64) {
+	c.closeCache()
+	if isDeleting := c.outdatedSince.Swap(since) != 0; isDeleting {
 		return
 	}
-	if c.cfg.Suspend != nil {
-		c.cfg.Suspend()
-	}
-	c.cfg.Logger.Error("this process "+ErrSuspended.Error(), "version", c.Index(), "error", cause)
-}
-
-// invalidateCache deletes the cache. It waits for the disk until Run's context ends.
-func (c *Client) invalidateCache() error {
-	c.closeCache()
-	var err error
-	done := make(chan struct{})
+	deleted := make(chan struct{})
 	on := c.cfg.Sched
 	on.Go(func() {
-		defer close(done)
-		err = dropCache(c.unguarded, c.cfg.Dir)
+		for dropCache(c.unguarded, c.cfg.Dir) != nil {
+			if on.Wait(context.Background(), c.cfg.Mend, c.stopped) != sched.Late {
+				return
+			}
+		}
+		c.outdatedSince.Store(0)
+		close(deleted)
 	})
-	result := on.Wait(context.Background(), deletionPatience, done, c.stopped)
-	if result == sched.Late {
-		c.suspend(stall.ErrStalled)
-		result = on.Wait(context.Background(), sched.Forever, done, c.stopped)
+	if on.Wait(context.Background(), deletionPatience, deleted) == sched.Late {
+		c.cfg.Logger.Error("this process "+errCacheOutdated.Error(), "version", c.Index())
 	}
-	if result != 0 {
-		return context.Canceled
-	}
-	c.cacheOutdated = err != nil
-	if err != nil {
-		c.suspend(err)
-		return fmt.Errorf("delete the outdated cache: %w", err)
-	}
-	return nil
 }
 
 // finalWrite runs the last operation on the data directory. It makes the attempt even if an earlier operation still
 // hangs, and waits for a limited time.
 func (c *Client) finalWrite(write func(files durable.Files, dir string) error) error {
 	guard := stall.Guard{Sched: c.cfg.Sched}
-	return guard.DoLong(deletionPatience, func() error { return write(c.unguarded, c.cfg.Dir) })
+	return guard.DoLong(finalWritePatience, func() error { return write(c.unguarded, c.cfg.Dir) })
 }
 
 // Files returns the file system of the data directory. Its operations fail while the disk hangs.

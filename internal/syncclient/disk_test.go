@@ -2,13 +2,13 @@ package syncclient
 
 import (
 	"context"
-	"errors"
 	"strings"
 	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/file/durable"
 	"github.com/posternhq/postern/internal/file/stall"
 )
@@ -58,11 +58,9 @@ func TestHungWriteIsAbandoned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hang := make(chan error)
 		c, o, ch := breakDisk(t, brokenFiles{rename: func() error { return <-hang }, remove: func() error { return nil }})
-		if err := c.install(ch); err != nil {
-			t.Error(err)
-		}
+		c.install(ch)
 		take(t, c, o.change(map[string]string{"a": "3"}))
-		if c.Index() != 3 || c.Suspended() || !strings.Contains(c.Degraded(), stall.ErrStalled.Error()) {
+		if c.Index() != 3 || len(c.pending()) > 0 || !strings.Contains(c.Degraded(), stall.ErrStalled.Error()) {
 			t.Errorf("version %d, degraded by %q", c.Index(), c.Degraded())
 		}
 		close(hang)
@@ -73,45 +71,50 @@ func TestHungWriteIsAbandoned(t *testing.T) {
 	})
 }
 
-func TestHungDeletionSuspends(t *testing.T) {
-	for _, stops := range []bool{false, true} {
+func TestUndeletableCacheHoldsUpOnlyWaits(t *testing.T) {
+	for _, hangs := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			hang := make(chan error)
-			wait := func() error { return <-hang }
-			c, _, ch := breakDisk(t, brokenFiles{rename: wait, remove: wait})
-			stopped := make(chan struct{})
-			c.stopped = stopped
-			installed := make(chan error)
-			go func() { installed <- c.install(ch) }()
-			time.Sleep(time.Minute)
-			if c.Index() != 1 || !c.Suspended() {
-				t.Errorf("during the hang: version %d, degraded by %q", c.Index(), c.Degraded())
-			}
-			if stops {
-				close(stopped)
-				if err := <-installed; !errors.Is(err, context.Canceled) || !errors.Is(c.Discard(), stall.ErrStalled) {
-					t.Errorf("stopping during the hang: %v", err)
+			broken, repair := context.WithCancel(t.Context())
+			operate := func() error {
+				if hangs {
+					<-broken.Done()
 				}
-				close(hang)
-				synctest.Wait()
-				return
+				if broken.Err() == nil {
+					return syscall.EROFS
+				}
+				return nil
 			}
-			close(hang)
-			if err := <-installed; err != nil || c.Index() != 2 || c.Suspended() {
-				t.Errorf("after the hang: %v, version %d, degraded by %q", err, c.Index(), c.Degraded())
+			c, o, ch := breakDisk(t, brokenFiles{rename: operate, remove: operate})
+			c.install(ch)
+			time.Sleep(time.Minute)
+			take(t, c, o.change(map[string]string{"a": "3"}))
+			take(t, c, o.full())
+			if pending := c.pending(); c.Index() != 3 || len(pending) != 1 || pending[0].Since != 2 {
+				t.Errorf("hangs = %v: version %d with %v, want version 3, pending since 2", hangs, c.Index(), pending)
 			}
-			synctest.Wait()
+			repair()
+			time.Sleep(time.Minute)
+			if pending := c.pending(); len(pending) > 0 {
+				t.Errorf("hangs = %v: %v is pending after the repair", hangs, pending)
+			}
+			if _, m := restart(t, c.cfg.Dir, nil); m.installs != 0 {
+				t.Errorf("hangs = %v: a restart returned to version %d", hangs, m.index)
+			}
 		})
 	}
 }
 
-func TestUndeletableCacheBlocksEveryVersion(t *testing.T) {
-	fail := func() error { return syscall.EROFS }
-	c, _, ch := breakDisk(t, brokenFiles{rename: fail, remove: fail})
-	for _, full := range []bool{true, false} {
-		ch.update.Full = full
-		if err := c.install(ch); !errors.Is(err, syscall.EROFS) || c.Index() != 1 || !c.Suspended() {
-			t.Errorf("full = %v: %v, version %d, degraded by %q", full, err, c.Index(), c.Degraded())
+func TestInjectedHangStallsTheDeletion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _, ch := breakDisk(t, brokenFiles{})
+		faults := fault.NewSet("edge1")
+		faults.Put(fault.Leased{ID: "1", Fault: fault.Fault{Kind: fault.Disk, On: []string{"edge1"}, Effect: fault.Hang}})
+		c.unguarded = faults.Files(durable.Host{})
+		c.install(ch)
+		if !c.isCacheOutdated() {
+			t.Error("the cache was deleted from a hung disk")
 		}
-	}
+		faults.Put()
+		synctest.Wait()
+	})
 }

@@ -11,10 +11,12 @@
 //  2. The index of an update is never below that of the one before, across
 //     reconnects, servers and, with a data folder, restarts: an update is on
 //     disk before it is installed, and installed before it is acknowledged.
-//     If the disk fails or hangs, the cache is deleted instead (see disk.go).
+//     If the disk fails or hangs, the cache is deleted instead. A restart
+//     before that deletion has succeeded can go back (see disk.go).
 //     Only an Update.Rewind, at the move to a restored cluster, returns to 0.
 //  3. With a data folder, the first Install comes from the cache, before any
-//     server is contacted. A cache torn by a crash is used up to its last
+//     server is contacted, but is not served before Config.Start.
+//     A cache torn by a crash is used up to its last
 //     verified state. A cache that provably contained a later version than can
 //     be read is dropped. The cache is encrypted, since it contains the signing
 //     keys sent to edges.

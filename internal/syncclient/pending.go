@@ -18,10 +18,18 @@ const (
 
 // pending returns the oldest effects that have not started yet.
 func (c *Client) pending() []delivery.Pending {
-	if c.cfg.Pending == nil {
-		return nil
+	var list []delivery.Pending
+	// A process with a staleness bound serves no cached version until a leader has confirmed that version.
+	if since := c.outdatedSince.Load(); since != 0 && c.bound() == 0 {
+		list = append(list, delivery.Pending{Resource: c.cfg.Carrier, Reason: errCacheOutdated.Error(), Since: since})
 	}
-	list := c.cfg.Pending()
+	// The cluster may remember later versions of an earlier run, which could not delete its cache.
+	if since := c.unconfirmedSince.Load(); since != 0 {
+		list = append(list, delivery.Pending{Resource: c.cfg.Carrier, Reason: "is catching up after a restart", Since: since})
+	}
+	if c.cfg.Pending != nil {
+		list = append(list, c.cfg.Pending()...)
+	}
 	slices.SortFunc(list, func(a, b delivery.Pending) int {
 		return cmp.Or(cmp.Compare(a.Since, b.Since), cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Reason, b.Reason))
 	})

@@ -260,12 +260,10 @@ func (s *stream) receive(ctx context.Context, silence *netx.Silence) (spoke bool
 // take verifies, installs and acknowledges a snapshot.
 func (s *stream) take(parts []*syncv1.Snapshot) error {
 	ch, err := s.c.set.verify(s.c.cfg.Domain, parts, s.c.cfg.Verify)
-	if err == nil {
-		err = s.c.install(ch)
-	}
 	if err != nil {
 		return err
 	}
+	s.c.install(ch)
 	s.acknowledge()
 	return nil
 }
@@ -284,6 +282,12 @@ func (s *stream) current(m *syncv1.Current) {
 			s.c.leaseStart.Store(m.GetIndex())
 		}
 		s.c.echo.Store(int64(echo))
+	}
+	if s.c.unconfirmedSince.Load() != 0 {
+		s.c.start()
+		s.c.unconfirmedSince.Store(0)
+		// Only now does the process know which of its addresses it can bind.
+		s.acknowledge()
 	}
 }
 

@@ -1,0 +1,71 @@
+package syncclient
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc"
+	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
+
+	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
+)
+
+// nodeInState responds to health checks like a node that is "healthy", "hung" or "dead".
+type nodeInState struct {
+	grpc.ClientConnInterface
+	state string
+}
+
+func (n nodeInState) Invoke(ctx context.Context, _ string, _, response any, _ ...grpc.CallOption) error {
+	switch n.state {
+	case "healthy":
+		response.(*healthv1.HealthCheckResponse).Status = healthv1.HealthCheckResponse_SERVING
+		return nil
+	case "hung":
+		<-ctx.Done()
+	}
+	return errors.New("no response")
+}
+
+func TestCachedVersionWaitsForTheNodes(t *testing.T) {
+	for _, test := range []struct {
+		servers []string
+		version uint64
+		after   time.Duration
+	}{
+		{[]string{"healthy", "hung"}, 2, time.Second},
+		{[]string{"hung", "healthy"}, 2, firstChoicePatience + time.Second},
+		{[]string{"dead", "dead"}, 1, 0},
+		{[]string{"hung", "dead"}, 1, StartupPatience},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			o := newOrigin()
+			c, _ := restart(t, t.TempDir(), nil)
+			o.change(map[string]string{"a": "1"})
+			take(t, c, o.full())
+			began := time.Now()
+			c.cfg.Servers = test.servers
+			c.cfg.Dial = func(state string) (grpc.ClientConnInterface, error) { return nodeInState{state: state}, nil }
+			c.cfg.Start = func() {
+				if after := time.Since(began); c.Index() != test.version || after != test.after {
+					t.Errorf("started with version %d after %v, want %+v", c.Index(), after, test)
+				}
+			}
+			server, end := c.beginStartup(t.Context(), test.servers[0])
+			defer end()
+			if server == "healthy" {
+				time.Sleep(time.Second)
+				take(t, c, o.change(map[string]string{"a": "2"}))
+				s := &stream{c: c}
+				s.current(&syncv1.Current{Index: 2, Echo: uint64(c.cfg.Clock())})
+			}
+			<-c.Started()
+			if isConfirmed := len(c.pending()) == 0; isConfirmed != (server == "healthy") {
+				t.Errorf("%v: %v is pending", test.servers, c.pending())
+			}
+		})
+	}
+}
