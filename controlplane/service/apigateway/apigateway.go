@@ -10,6 +10,7 @@ import (
 	"context"
 	"encoding/base64"
 	"slices"
+	"sync"
 	"time"
 	"unicode/utf8"
 
@@ -29,6 +30,8 @@ type server struct {
 	apigatewayv1.UnimplementedApiGatewayServer
 	cfg     service.Config
 	changes *dnschange.Ledger
+	// choosingID serializes the creation of APIs with a chosen ID. A transaction's guards cover only one account and region.
+	choosingID sync.Mutex
 }
 
 // New returns the API Gateway service.
@@ -120,10 +123,10 @@ func (s *server) unusedID(a *restAPI, t statev1.Type) string {
 	}
 }
 
-// unusedAPIID returns an id that no API of any account has in the region.
-func (s *server) unusedAPIID(v *state.View, region string) string {
+// unusedAPIID returns an id that no API of any account has in any region. Snapshots name an API by its id alone.
+func (s *server) unusedAPIID(v *state.View) string {
 	for {
-		if id := s.cfg.RandomAlphanumeric(apiIDLength); v.Find(statev1.Type_TYPE_REST_API, region, id) == nil {
+		if id := s.cfg.RandomAlphanumeric(apiIDLength); v.Find(statev1.Type_TYPE_REST_API, "", id) == nil {
 			return id
 		}
 	}

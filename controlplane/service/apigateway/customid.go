@@ -17,7 +17,7 @@ const customID = "_custom_id_"
 func (s *server) newAPIID(v *state.View, region string, tags map[string]string) (string, error) {
 	id, chosen := tags[customID]
 	if !chosen || s.cfg.Guarded {
-		return s.unusedAPIID(v, region), nil
+		return s.unusedAPIID(v), nil
 	}
 	if len(id) != apiIDLength || strings.Trim(id, "abcdefghijklmnopqrstuvwxyz0123456789") != "" {
 		return "", apierr.BadRequest("Invalid tag %s specified: the ID of an API has %d lower-case letters and digits",
@@ -25,6 +25,11 @@ func (s *server) newAPIID(v *state.View, region string, tags map[string]string) 
 	}
 	if v.Find(statev1.Type_TYPE_REST_API, region, id) != nil {
 		return "", apierr.AlreadyExists(apierr.New(apierr.KindConflict, "", "An API with the ID %s exists already", id))
+	}
+	if other := v.Find(statev1.Type_TYPE_REST_API, "", id); other != nil {
+		return "", apierr.AlreadyExists(apierr.New(apierr.KindConflict, "",
+			"An API with the ID %s exists already in %s. IDs are unique across regions, so give the tag %s another value in each region",
+			id, other.GetKey().GetRegion(), customID))
 	}
 	return id, nil
 }

@@ -21,6 +21,9 @@ func TestCustomID(t *testing.T) {
 	}
 	_, err = create(a, "petstore01")
 	servicetest.WantError(t, err, apierr.KindConflict, "An API with the ID petstore01 exists already")
+	_, err = new(server).newAPIID(a.cluster.StaleView(), "eu-west-1", map[string]string{customID: "petstore01"})
+	servicetest.WantError(t, err, apierr.KindConflict, "An API with the ID petstore01 exists already in us-west-2. "+
+		"IDs are unique across regions, so give the tag _custom_id_ another value in each region")
 	for _, id := range []string{"", "petstore", "Petstore01", "petstore-1", "petstore012"} {
 		_, err = create(a, id)
 		servicetest.WantError(t, err, apierr.KindInvalid, "Invalid tag _custom_id_ specified: the ID of an API has 10 lower-case letters and digits")

@@ -40,7 +40,7 @@ func (s *server) ImportRestApi(ctx context.Context, req *apigatewayv1.ImportRest
 		if err != nil {
 			return nil, err
 		}
-		id := s.unusedAPIID(v, who.Region)
+		id := s.unusedAPIID(v)
 		i := &imported{s: s, view: v, who: who, definition: definition.API(openapi.Options{
 			APIID: id, BasePath: req.GetBasepath(), NoDocumentation: ignoresDocumentation(req.GetIgnore()),
 		})}

@@ -38,6 +38,10 @@ const (
 )
 
 func (s *server) CreateRestApi(ctx context.Context, req *apigatewayv1.CreateRestApiRequest) (*apigatewayv1.RestApi, error) {
+	if _, isChosen := req.GetTags().GetEntries()[customID]; isChosen {
+		s.choosingID.Lock()
+		defer s.choosingID.Unlock()
+	}
 	return service.Create(ctx, s.cfg, req, func(v *state.View, who service.Caller) (*service.Decision[*apigatewayv1.RestApi], error) {
 		var (
 			doc    *policy.Document
