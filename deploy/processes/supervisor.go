@@ -22,6 +22,7 @@ import (
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/file/durable"
 	"github.com/posternhq/postern/internal/file/lockfile"
+	"github.com/posternhq/postern/internal/file/stall"
 	"github.com/posternhq/postern/internal/pki"
 	"github.com/posternhq/postern/internal/sched"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -45,6 +46,7 @@ type Supervisor struct {
 	ownBinary string
 	log       *slog.Logger
 	logFile   *os.File
+	logQueue  *stall.Log
 	// fresh is true if this start creates the cluster.
 	fresh bool
 	// restored lists the nodes of a new cluster that already have data from a backup.
@@ -185,7 +187,8 @@ func (s *Supervisor) loadState() error {
 	if s.logFile, err = os.OpenFile(logPath, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600); err != nil {
 		return err
 	}
-	s.log = slog.New(slog.NewJSONHandler(s.logFile, nil)).With("component", supervisorName)
+	s.logQueue = stall.NewLog(s.logFile)
+	s.log = slog.New(slog.NewJSONHandler(s.logQueue, nil)).With("component", supervisorName)
 	for _, m := range s.state.Members {
 		s.members = append(s.members, s.newMember(m))
 	}
@@ -231,6 +234,7 @@ func (s *Supervisor) dataDir() string         { return s.path(dataName) }
 func (s *Supervisor) releaseDir() error {
 	var errs []error
 	if s.logFile != nil {
+		s.logQueue.Flush()
 		errs = append(errs, s.logFile.Close())
 	}
 	if !s.fresh || s.isReady() {

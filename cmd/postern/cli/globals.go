@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/posternhq/postern/internal/file/stall"
 )
 
 // Globals are the flags that every command takes, and its input and output.
@@ -36,6 +38,15 @@ func (g *Globals) Logger(fallback slog.Level) *slog.Logger {
 		level = fallback
 	}
 	return slog.New(slog.NewJSONHandler(g.Stderr, &slog.HandlerOptions{Level: level}))
+}
+
+// GuardStderr keeps a blocked standard error from holding up the command. Every command that serves others calls it.
+func (g *Globals) GuardStderr() { g.Stderr = stall.NewLog(g.Stderr) }
+
+func (g *Globals) flushStderr() {
+	if log, isGuarded := g.Stderr.(*stall.Log); isGuarded {
+		log.Flush()
+	}
 }
 
 // Done reports the success of a command that has no other output.

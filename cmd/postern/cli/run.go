@@ -49,6 +49,7 @@ func Run(ctx context.Context, commands any, args []string, stdout, stderr io.Wri
 	a.Stdin = os.Stdin
 	a.Stdout = stdout
 	a.Stderr = stderr
+	defer a.flushStderr()
 	a.command = "postern"
 	if len(args) == 0 {
 		args = []string{"--help"}

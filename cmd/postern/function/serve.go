@@ -57,6 +57,7 @@ Any Lambda client can also call the function:
 }
 
 func (c *serveCmd) Run(ctx context.Context, g *cli.Globals) error {
+	g.GuardStderr()
 	switch {
 	case c.Name == "":
 		return c.deployed(ctx, g)

@@ -116,6 +116,7 @@ func (c *Dev) AfterApply(parsed *kong.Context) error {
 }
 
 func (c *Dev) Run(ctx context.Context, g *cli.Globals) error {
+	g.GuardStderr()
 	c.WarnAboutStacks(g)
 	heap.ObeyContainerLimit(g.Logger(slog.LevelWarn))
 	started := time.Now()

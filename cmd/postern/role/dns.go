@@ -13,7 +13,6 @@ import (
 	"github.com/posternhq/postern/dnsprop/receive"
 	"github.com/posternhq/postern/internal/channel"
 	"github.com/posternhq/postern/internal/edgehealth"
-	"github.com/posternhq/postern/internal/file/stall"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/pki"
 )
@@ -54,8 +53,7 @@ func (c *DNS) Validate() error {
 }
 
 func (c *DNS) Run(ctx context.Context, g *cli.Globals) error {
-	// The log may be on a disk that hangs.
-	g.Stderr = stall.Writer(g.Stderr)
+	g.GuardStderr()
 	if err := c.checkStorage(&c.flags); err != nil {
 		return cli.Usagef("%w", err)
 	}

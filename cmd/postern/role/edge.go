@@ -19,7 +19,6 @@ import (
 	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/channel"
 	"github.com/posternhq/postern/internal/edgehealth"
-	"github.com/posternhq/postern/internal/file/stall"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/pki"
 )
@@ -75,8 +74,7 @@ func (c *Edge) Validate() error {
 }
 
 func (c *Edge) Run(ctx context.Context, g *cli.Globals) error {
-	// The log may be on a disk that hangs.
-	g.Stderr = stall.Writer(g.Stderr)
+	g.GuardStderr()
 	if err := c.checkStorage(&c.flags); err != nil {
 		return cli.Usagef("%w", err)
 	}

@@ -123,6 +123,7 @@ func (c *Server) hosts() []string {
 }
 
 func (c *Server) Run(ctx context.Context, g *cli.Globals) error {
+	g.GuardStderr()
 	if c.Data == "" {
 		return cli.Usagef("missing flags: --data=DIR")
 	}

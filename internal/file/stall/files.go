@@ -2,7 +2,6 @@ package stall
 
 import (
 	"bytes"
-	"io"
 	"time"
 
 	"github.com/posternhq/postern/internal/file/durable"
@@ -83,16 +82,3 @@ func (f *file) Sync() error {
 }
 
 func (f *file) Close() error { return f.guard.Release(f.inner.Close) }
-
-// Writer returns a writer that fails while inner stalls.
-func Writer(inner io.Writer) io.Writer { return &writer{inner: inner} }
-
-type writer struct {
-	guard Guard
-	inner io.Writer
-}
-
-func (w *writer) Write(b []byte) (int, error) {
-	own := bytes.Clone(b)
-	return Call(&w.guard, func() (int, error) { return w.inner.Write(own) })
-}
