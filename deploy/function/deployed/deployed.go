@@ -37,6 +37,7 @@ import (
 	"github.com/posternhq/postern/deploy/function"
 	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/httpguard"
+	"github.com/posternhq/postern/internal/liveness"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
 )
@@ -70,6 +71,8 @@ type Runner struct {
 	cluster lambdav1.LambdaClient
 	admin   adminv1.AdminClient
 	loading singleflight.Group
+	// These breakers keep invocations and their connections from waiting for a hung cluster.
+	revisionBreaker, egressBreaker, staleEgressBreaker liveness.Breaker
 	// services is set by Run before the first call is served.
 	services *services
 	// interpreters maps commands, such as python3, to values of the type interpreter.
@@ -171,13 +174,8 @@ var errPending = errors.New("the function cannot be invoked, because it is in th
 // releaseRevision after the call.
 func (r *Runner) acquireCurrentRevision(ctx context.Context, called string) (*loadedRevision, error) {
 	known := r.acquireLoaded(called)
-	ask, cancel := ctx, func() {}
-	if known != nil {
-		ask, cancel = context.WithTimeout(ctx, refreshTimeout)
-	}
-	defer cancel()
 	asked := time.Now()
-	now, err := r.cluster.GetFunctionConfiguration(ask, &lambdav1.GetFunctionConfigurationRequest{FunctionName: &called})
+	now, err := r.fetchConfiguration(ctx, called, known != nil)
 	switch {
 	case now.GetState() == "Pending":
 		if known != nil {
@@ -185,7 +183,7 @@ func (r *Runner) acquireCurrentRevision(ctx context.Context, called string) (*lo
 		}
 		return nil, errPending
 	case known == nil:
-	case isUnreachable(err):
+	case liveness.IsUnavailable(err):
 		return known, nil
 	case err == nil && now.GetRevisionId() == known.revision:
 		known.applyExecution(now.GetExecution(), asked)
@@ -217,8 +215,15 @@ func (r *Runner) acquireCurrentRevision(ctx context.Context, called string) (*lo
 	return loaded, nil
 }
 
-func isUnreachable(err error) bool {
-	return status.Code(err) == codes.Unavailable || status.Code(err) == codes.DeadlineExceeded
+// fetchConfiguration asks the cluster for a function. It waits only briefly if a revision is loaded already.
+func (r *Runner) fetchConfiguration(ctx context.Context, called string, isLoaded bool) (*lambdav1.FunctionConfiguration, error) {
+	fetch := func(ctx context.Context) (*lambdav1.FunctionConfiguration, error) {
+		return r.cluster.GetFunctionConfiguration(ctx, &lambdav1.GetFunctionConfigurationRequest{FunctionName: &called})
+	}
+	if isLoaded {
+		return liveness.Ask(ctx, &r.revisionBreaker, refreshTimeout, fetch)
+	}
+	return fetch(ctx)
 }
 
 // asOwner returns a context whose calls to the cluster are made in the account and region of a function's

@@ -15,6 +15,7 @@ import (
 
 	"github.com/posternhq/postern/internal/aws/servicecall"
 	"github.com/posternhq/postern/internal/aws/servicehost"
+	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/vpc/flow"
 	"github.com/posternhq/postern/internal/vpc/intercept"
 	"github.com/posternhq/postern/internal/vpc/vpcclient"
@@ -95,8 +96,6 @@ func (e *egressGuard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // requestDecision asks the cluster about a connection, and writes the reason for a failure to the function's log.
 func (e *egressGuard) requestDecision(host string, port int32) *adminv1.RouteFunctionCallResponse {
 	ask := func(ctx context.Context) (*adminv1.RouteFunctionCallResponse, error) {
-		ctx, cancel := context.WithTimeout(ctx, decideTimeout)
-		defer cancel()
 		return e.runner.admin.RouteFunctionCall(ctx, &adminv1.RouteFunctionCallRequest{
 			Function: e.arn,
 			Subnet:   e.subnet,
@@ -104,9 +103,9 @@ func (e *egressGuard) requestDecision(host string, port int32) *adminv1.RouteFun
 			Port:     port,
 		})
 	}
-	decision, err := ask(e.ctx)
-	if isUnreachable(err) {
-		decision, err = ask(vpcclient.Stale(e.ctx))
+	decision, err := liveness.Ask(e.ctx, &e.runner.egressBreaker, refreshTimeout, ask)
+	if liveness.IsUnavailable(err) {
+		decision, err = liveness.Ask(vpcclient.Stale(e.ctx), &e.runner.staleEgressBreaker, decideTimeout, ask)
 	}
 	destination := net.JoinHostPort(host, strconv.Itoa(int(port)))
 	if err != nil {

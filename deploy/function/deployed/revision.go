@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/deploy/function"
+	"github.com/posternhq/postern/internal/liveness"
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
 )
 
@@ -192,7 +193,7 @@ func (r *Runner) forgetReplaced(ctx context.Context) {
 		ask, cancel := context.WithTimeout(asOwner(ctx, called), refreshTimeout)
 		now, err := r.cluster.GetFunctionConfiguration(ask, &lambdav1.GetFunctionConfigurationRequest{FunctionName: &called})
 		cancel()
-		if isUnreachable(err) {
+		if liveness.IsUnavailable(err) {
 			return
 		}
 		replaced := status.Code(err) == codes.NotFound || err == nil && now.GetRevisionId() != one.revision

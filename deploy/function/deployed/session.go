@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/vpc/vpcclient"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
@@ -52,7 +53,7 @@ func (s *session) renewCredentials(ctx context.Context, timeout time.Duration) b
 		AccessKeyId:  held.GetAccessKeyId(),
 	})
 	if err != nil {
-		if held == nil || !isUnreachable(err) {
+		if held == nil || !liveness.IsUnavailable(err) {
 			s.reportProblem("can't get credentials for the function's role: " + err.Error())
 		}
 		return false

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/sched"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
@@ -64,9 +65,10 @@ func (r *Reporter) checkOutages(ctx context.Context, keys []Key, epoch uint64) e
 	for _, k := range keys {
 		request.Flows = append(request.Flows, k.toProto())
 	}
-	ctx, cancel := context.WithTimeout(withStaleReads(ctx), callTimeout)
-	defer cancel()
-	response, err := r.admin.CheckFlows(ctx, request)
+	check := func(ctx context.Context) (*adminv1.CheckFlowsResponse, error) {
+		return r.admin.CheckFlows(ctx, request)
+	}
+	response, err := liveness.Ask(withStaleReads(ctx), &r.breaker, callTimeout, check)
 	if err != nil {
 		return err
 	}

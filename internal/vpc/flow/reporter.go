@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/sched"
 	"github.com/posternhq/postern/internal/vpc/intercept"
 	"github.com/posternhq/postern/internal/vpc/relay"
@@ -41,6 +42,8 @@ type Reporter struct {
 	// watch is closed when the first guarded connection opens.
 	watch      chan struct{}
 	beginWatch func()
+	// breaker keeps new connections from waiting for a hung cluster.
+	breaker liveness.Breaker
 
 	mu sync.Mutex
 	// flows holds the flows that are open, or whose latest change has not been reported.

@@ -8,37 +8,6 @@ import (
 	"github.com/posternhq/postern/internal/netx"
 )
 
-// refreshTimeout is how long a connection waits for the control plane to refresh the client's network
-// configuration (Placement). After that, the last known configuration is used. The limit applies only to
-// connections that probably go to the real network.
-const refreshTimeout = time.Second
-
-// Remember caches a client's network configuration that the caller has already fetched from the control
-// plane. The proxy then knows which addresses belong to the simulated network, even if the control plane
-// stops before the client's first connection.
-func (p *Proxy) Remember(where Where, place Placement) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.placements[where.String()] = cachedPlacement{place, time.Now().Add(-placementMaxAge)}
-}
-
-// placementOrLastKnown returns a client's network configuration, like placementSince, but falls back to the last known
-// one if the control plane fails or is slow. Connections to the real network must not depend on the control plane.
-func (p *Proxy) placementOrLastKnown(ctx context.Context, where Where, since time.Time) (Placement, error) {
-	p.mu.Lock()
-	last, known := p.placements[where.String()]
-	p.mu.Unlock()
-	if !known {
-		return p.placementSince(ctx, where, since)
-	}
-	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
-	defer cancel()
-	if place, err := p.placementSince(ctx, where, since); err == nil {
-		return place, nil
-	}
-	return last.Placement, nil
-}
-
 // checkDatagram returns an error unless datagrams to an address may go to this machine's network.
 // The simulated network carries no UDP other than DNS queries, which nameservers handles.
 func (p *Proxy) checkDatagram(ctx context.Context, where Where, to netip.AddrPort) error {

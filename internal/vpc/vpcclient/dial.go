@@ -11,9 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/posternhq/postern/internal/netx"
 )
 
@@ -152,72 +149,6 @@ func dialKind(err error) failureKind {
 		return failRefused
 	}
 	return failUnreachable
-}
-
-// placementSince returns the network configuration of a client at the location w. It uses the cached result if that
-// was requested at or after since, because browsers open many connections at once. Otherwise it calls
-// Config.Resolve.
-func (p *Proxy) placementSince(ctx context.Context, w Where, since time.Time) (Placement, error) {
-	key := w.String()
-	p.mu.Lock()
-	known := p.placements[key]
-	p.mu.Unlock()
-	for known.at.Before(since) {
-		// Detach from this client's context, since others may wait for the same result.
-		result := p.flight.DoChan(key, func() (any, error) {
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), placementTimeout)
-			defer cancel()
-			return p.fetchPlacement(ctx, w)
-		})
-		select {
-		case r := <-result:
-			// The shared lookup may have started before the time since. If so, the loop starts another one.
-			if status.Code(r.Err) == codes.Unavailable && !known.at.IsZero() {
-				// The control plane is down, so use the last known network configuration. A real host also
-				// keeps its address during such an outage.
-				return known.Placement, nil
-			}
-			if r.Err != nil {
-				return Placement{}, r.Err
-			}
-			known = r.Val.(cachedPlacement)
-		case <-ctx.Done():
-			return Placement{}, ctx.Err()
-		}
-	}
-	return known.Placement, nil
-}
-
-// currentPlacement returns a network configuration that contains every write before the time asked, so that no
-// cached copy outlives the barrier. If the control plane fails or is slow, a recent copy is used instead.
-func (p *Proxy) currentPlacement(ctx context.Context, w Where, asked time.Time) (Placement, error) {
-	p.mu.Lock()
-	recent := asked.Sub(p.placements[w.String()].at) < placementMaxAge
-	p.mu.Unlock()
-	if recent {
-		return p.placementOrLastKnown(ctx, w, asked)
-	}
-	return p.placementSince(ctx, w, asked)
-}
-
-// fetchPlacement calls Config.Resolve and caches the result. It also evicts the cached results that are older than
-// placementRetention.
-func (p *Proxy) fetchPlacement(ctx context.Context, w Where) (cachedPlacement, error) {
-	began := time.Now()
-	place, err := p.cfg.Resolve(ctx, w)
-	if err != nil {
-		return cachedPlacement{}, err
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for k, old := range p.placements {
-		if time.Since(old.at) >= placementRetention {
-			delete(p.placements, k)
-		}
-	}
-	known := cachedPlacement{place, began}
-	p.placements[w.String()] = known
-	return known, nil
 }
 
 // lookupHost resolves a host name to IPv4 addresses, using the DNS resolver of the client's simulated network.

@@ -91,9 +91,7 @@ func (p *Proxy) flowRegistrar(ctx context.Context, where Where, to netip.AddrPor
 		return nil
 	}
 	return func(socket *intercept.Conn) {
-		p.mu.Lock()
-		last, known := p.placements[where.String()]
-		p.mu.Unlock()
+		last, known := p.lastKnownPlacement(where)
 		if !known {
 			return
 		}

@@ -163,8 +163,7 @@ func (p *Proxy) placementForRouting(ctx context.Context, where Where, to netip.A
 	address := to.Addr()
 	asked := time.Now()
 	if to.Port() == portHTTPS && (address.IsLoopback() || address.IsPrivate()) {
-		// This is probably an API call, which works only once the edges know the client. So wait for the
-		// control plane instead of falling back to an old configuration.
+		// This is probably an API call, which works only once the edges know the client.
 		return p.currentPlacement(ctx, where, asked)
 	}
 	if address.IsPrivate() || simulatedPublic.Contains(address) {

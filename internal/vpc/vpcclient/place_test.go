@@ -50,3 +50,42 @@ func TestPlaceWithoutControlPlane(t *testing.T) {
 		}
 	})
 }
+
+func TestHungControlPlaneCostsOneWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		resumed := make(chan struct{})
+		p, err := New(Config{
+			Network: netx.Host(),
+			Logger:  slog.New(slog.DiscardHandler),
+			Resolve: func(ctx context.Context, _ Where) (Placement, error) {
+				select {
+				case <-resumed:
+					return Placement{Instance: time.Now().String()}, nil
+				case <-ctx.Done():
+					return Placement{}, ctx.Err()
+				}
+			},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		where := Where{VPC: "vpc-1"}
+		p.Remember(where, Placement{Instance: "old"})
+		check := func(want string, wantWait time.Duration) {
+			t.Helper()
+			began := time.Now()
+			place, err := p.currentPlacement(t.Context(), where, began)
+			if waited := time.Since(began); err != nil || place.Instance != want || waited != wantWait {
+				t.Errorf("got %q and %v after %v, want %q after %v", place.Instance, err, waited, want, wantWait)
+			}
+		}
+		check("old", refreshTimeout)
+		for range 20 {
+			time.Sleep(time.Minute)
+			check("old", 0)
+		}
+		close(resumed)
+		time.Sleep(time.Second)
+		check(time.Now().String(), 0)
+	})
+}

@@ -57,6 +57,7 @@ func (p *Placer) Place(ctx context.Context, w Where) (Placement, error) {
 	if answer.GetRealNetwork() != nil {
 		place, err := p.placeOnRealNetwork(w, answer)
 		place.client = describeClient(w, place, answer.GetAddress())
+		place.isLeaderless = known
 		return place, err
 	}
 	if answer.GetNetworkInterfaceId() != "" && !known {
@@ -108,6 +109,7 @@ func (p *Placer) Place(ctx context.Context, w Where) (Placement, error) {
 		return Placement{}, err
 	}
 	place.client = describeClient(w, place, answer.GetAddress())
+	place.isLeaderless = known
 	place.Servers, err = serversOf(answer, place.Mappings)
 	return place, err
 }

@@ -100,12 +100,6 @@ type Proxy struct {
 	conns            map[net.Conn]struct{}
 }
 
-type cachedPlacement struct {
-	Placement
-	// at is when this network configuration was requested from the control plane.
-	at time.Time
-}
-
 // New returns a Proxy that does not listen yet.
 func New(cfg Config) (*Proxy, error) {
 	if cfg.Network == nil || cfg.Resolve == nil || cfg.Logger == nil {

@@ -168,6 +168,8 @@ type Placement struct {
 	endpointPorts map[netip.Addr]uint16
 	// client names the client in the record of flows.
 	client flow.Client
+	// isLeaderless is set if a node has responded from its own state.
+	isLeaderless bool
 }
 
 // Mapping says that this host represents the VPC addresses in Prefix by loopback addresses in

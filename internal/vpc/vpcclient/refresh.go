@@ -1,0 +1,123 @@
+package vpcclient
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/posternhq/postern/internal/liveness"
+)
+
+// refreshTimeout is how long a connection or a DNS query waits for the control plane to refresh the client's Placement.
+// The last known Placement is then used, just as a real host keeps its address during such an outage.
+const refreshTimeout = time.Second
+
+var errLeaderless = status.Error(codes.Unavailable, "the control plane has no leader")
+
+type cachedPlacement struct {
+	Placement
+	// at is when this network configuration was requested from the control plane.
+	at time.Time
+	// breaker is shared by the successive placements of one client, whose probes thus keep the placement recent.
+	breaker *liveness.Breaker
+}
+
+// Remember caches a client's network configuration that the caller has already fetched from the control
+// plane. The proxy then knows which addresses belong to the simulated network, even if the control plane
+// stops before the client's first connection.
+func (p *Proxy) Remember(where Where, place Placement) {
+	p.storePlacement(where, place, time.Now().Add(-placementMaxAge))
+}
+
+func (p *Proxy) lastKnownPlacement(w Where) (last cachedPlacement, isKnown bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	last, isKnown = p.placements[w.String()]
+	return last, isKnown
+}
+
+// storePlacement also evicts the placements that are older than placementRetention.
+func (p *Proxy) storePlacement(w Where, place Placement, at time.Time) cachedPlacement {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	stored := cachedPlacement{place, at, cmp.Or(p.placements[w.String()].breaker, &liveness.Breaker{})}
+	maps.DeleteFunc(p.placements, func(_ string, old cachedPlacement) bool { return time.Since(old.at) >= placementRetention })
+	p.placements[w.String()] = stored
+	return stored
+}
+
+// placementSince returns a network configuration that was requested at or after since, or the last known one if the
+// control plane is down or slow.
+func (p *Proxy) placementSince(ctx context.Context, w Where, since time.Time) (Placement, error) {
+	last, isKnown := p.lastKnownPlacement(w)
+	if !isKnown {
+		return p.fetchPlacement(ctx, w, since)
+	}
+	if !last.at.Before(since) {
+		return last.Placement, nil
+	}
+	// The wait outlasts an impatient client, so that the client's next attempt finds the breaker open.
+	place, err := liveness.Ask(context.WithoutCancel(ctx), last.breaker, refreshTimeout, func(ctx context.Context) (Placement, error) {
+		place, err := p.fetchPlacement(ctx, w, time.Now())
+		if err == nil && place.isLeaderless {
+			err = errLeaderless
+		}
+		return place, err
+	})
+	if newest, isKnown := p.lastKnownPlacement(w); isKnown && liveness.IsUnavailable(err) {
+		return newest.Placement, nil
+	}
+	return place, err
+}
+
+// placementOrLastKnown is like placementSince, but also ignores a refusal by the control plane, on which connections to
+// the real network must not depend.
+func (p *Proxy) placementOrLastKnown(ctx context.Context, w Where, since time.Time) (Placement, error) {
+	place, err := p.placementSince(ctx, w, since)
+	if last, isKnown := p.lastKnownPlacement(w); isKnown && err != nil {
+		return last.Placement, nil
+	}
+	return place, err
+}
+
+// currentPlacement returns a network configuration that contains every write before the time asked, so that no
+// cached copy outlives the barrier. It ignores a refusal by the control plane only if the copy is recent.
+func (p *Proxy) currentPlacement(ctx context.Context, w Where, asked time.Time) (Placement, error) {
+	if last, _ := p.lastKnownPlacement(w); asked.Sub(last.at) < placementMaxAge {
+		return p.placementOrLastKnown(ctx, w, asked)
+	}
+	return p.placementSince(ctx, w, asked)
+}
+
+// fetchPlacement returns the result of a call of Config.Resolve that began at or after since. Concurrent callers share
+// their calls, because browsers open many connections at once.
+func (p *Proxy) fetchPlacement(ctx context.Context, w Where, since time.Time) (Placement, error) {
+	resolve := func() (any, error) {
+		// Detach from this client's context, since others may wait for the same result.
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), placementTimeout)
+		defer cancel()
+		began := time.Now()
+		place, err := p.cfg.Resolve(ctx, w)
+		if err != nil {
+			return nil, err
+		}
+		return p.storePlacement(w, place, began), nil
+	}
+	for {
+		select {
+		case result := <-p.flight.DoChan(w.String(), resolve):
+			if result.Err != nil {
+				return Placement{}, result.Err
+			}
+			if fetched := result.Val.(cachedPlacement); !fetched.at.Before(since) {
+				return fetched.Placement, nil
+			}
+		case <-ctx.Done():
+			return Placement{}, ctx.Err()
+		}
+	}
+}
