@@ -8,6 +8,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/api/auth"
 	"github.com/posternhq/postern/controlplane/publish"
+	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/pki"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
@@ -20,7 +21,7 @@ func (m membership) Certificates(ctx context.Context) ([]*adminv1.HeldCertificat
 	if err != nil {
 		return nil, clusterErrorToStatus(err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, removalProgressTimeout)
+	ctx, cancel := context.WithTimeout(ctx, m.Timing().Duration(liveness.Call))
 	defer cancel()
 	all := make([]*adminv1.HeldCertificates, len(peers))
 	var asked sync.WaitGroup

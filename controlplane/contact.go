@@ -9,22 +9,14 @@ import (
 	"google.golang.org/grpc/health"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 
-	"github.com/posternhq/postern/controlplane/publish"
+	"github.com/posternhq/postern/internal/liveness"
 )
 
 // contactCheckInterval is how often a node checks its contact with the leader when nothing
 // changes.
 const contactCheckInterval = time.Second
 
-// initialContactTimeout is how long a node that has just started looks for a leader before it
-// counts as cut off: the other nodes may start after it.
-const initialContactTimeout = 5 * time.Second
-
 var errCutOff = errors.New("this node has lost the contact with the cluster's leader")
-
-// catchUpTimeout is how long a node may lag behind the leader before its health service fails.
-// Over a slow link, a large write takes some seconds.
-const catchUpTimeout = 10 * time.Second
 
 // leaderContact tracks whether this node can reach the leader, by asking the leader for its current version.
 // Unlike raft's heartbeats, this also detects a leader that hangs and a network that works in only one
@@ -41,11 +33,8 @@ type leaderContact struct {
 	// reads and its status.
 	*health.Server
 	// checkContact checks the contact with the leader by making a linearizable read.
-	checkContact func(ctx context.Context, timeout time.Duration) error
+	checkContact func(ctx context.Context) error
 }
-
-// healthCheckTimeout is the timeout of the linearizable read in a health check.
-const healthCheckTimeout = 500 * time.Millisecond
 
 // Check implements gRPC's health service. It tests the contact with the leader on every call instead of
 // using the last result. If all nodes were partitioned from each other, a node with a stale healthy result
@@ -54,7 +43,7 @@ func (c *leaderContact) Check(ctx context.Context, req *healthv1.HealthCheckRequ
 	answer, err := c.Server.Check(ctx, req)
 	if err == nil && req.GetService() != "" &&
 		answer.GetStatus() == healthv1.HealthCheckResponse_SERVING &&
-		c.checkContact(ctx, healthCheckTimeout) != nil {
+		c.checkContact(ctx) != nil {
 		answer = &healthv1.HealthCheckResponse{Status: healthv1.HealthCheckResponse_NOT_SERVING}
 	}
 	return answer, err
@@ -71,8 +60,8 @@ func (c *leaderContact) setServing(services []string, ok bool) {
 }
 
 // checkLeaderContact checks the contact with the leader by making a linearizable read.
-func (s *Server) checkLeaderContact(ctx context.Context, timeout time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+func (s *Server) checkLeaderContact(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, s.node.Timing().Duration(liveness.QuickRead))
 	defer cancel()
 	_, err := s.node.ReadView(ctx)
 	return err
@@ -80,12 +69,12 @@ func (s *Server) checkLeaderContact(ctx context.Context, timeout time.Duration) 
 
 // monitorLeaderContact monitors the contact with the leader until ctx is done.
 func (s *Server) monitorLeaderContact(ctx context.Context) error {
-	timeout := initialContactTimeout
+	limit := liveness.PatientRead
 	services := s.rpc.Services()
 	s.contact.setServing(services, false)
 	for {
 		changed := s.node.LeadershipChanged()
-		asking, cancel := context.WithTimeout(ctx, timeout)
+		asking, cancel := context.WithTimeout(ctx, s.node.Timing().Duration(limit))
 		index, err := s.node.LatestIndex(asking)
 		cancel()
 		if ctx.Err() != nil {
@@ -100,7 +89,7 @@ func (s *Server) monitorLeaderContact(ctx context.Context) error {
 			}
 		}
 		if err == nil {
-			timeout = 3 * s.node.HeartbeatTimeout()
+			limit = liveness.Contact
 			err = s.waitForCatchUp(ctx, index)
 		}
 		s.contact.setServing(services, err == nil)
@@ -119,12 +108,12 @@ func (s *Server) monitorLeaderContact(ctx context.Context) error {
 }
 
 // waitForCatchUp returns an error if this node does not reach an index in time, for example because its disk
-// hangs. Reads and writes keep waiting for the node, but edges and DNS servers are told after publish.MaxLag to
+// hangs. Reads and writes keep waiting for the node, but edges and DNS servers are told after liveness.Lag to
 // move to another one.
 func (s *Server) waitForCatchUp(ctx context.Context, index uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.node.Timing().Duration(liveness.Recovery))
 	defer cancel()
-	soon, cancelSoon := context.WithTimeout(ctx, publish.MaxLag)
+	soon, cancelSoon := context.WithTimeout(ctx, s.node.Timing().Duration(liveness.Lag))
 	defer cancelSoon()
 	_, err := s.node.WaitIndex(soon, index)
 	s.publisher.SetLagging(err != nil)

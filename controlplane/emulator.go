@@ -61,6 +61,7 @@ func (s *Server) registerEmulator() error {
 		Conn:    conn,
 		Dir:     ContentDir(s.cfg.Dir),
 		Full:    s.node.ContentSpaceError,
+		Timing:  s.node.Timing,
 		Faults:  s.cfg.Faults,
 		Members: s.membersByReachability,
 		Store:   s.node.Store(),

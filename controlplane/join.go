@@ -14,6 +14,7 @@ import (
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/cluster"
 	"github.com/posternhq/postern/internal/channel"
+	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/sched"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 )
@@ -132,7 +133,7 @@ func (s *Server) joinAndWatchForRemoval(ctx context.Context) error {
 }
 
 func (s *Server) tryJoin(ctx context.Context, address string) error {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, s.node.Timing().Duration(liveness.Recovery))
 	defer cancel()
 	return s.node.RequestJoin(ctx, address)
 }

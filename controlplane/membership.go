@@ -17,6 +17,7 @@ import (
 	"github.com/posternhq/postern/controlplane/publish"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/apigateway"
+	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/pki"
 	"github.com/posternhq/postern/internal/sched"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -34,14 +35,6 @@ type membership struct {
 	// changeSem is a semaphore of capacity 1, which is held during a membership change.
 	changeSem chan struct{}
 }
-
-const (
-	// progressTimeout is the timeout for asking a node which log index it has applied.
-	progressTimeout = 500 * time.Millisecond
-	// removalProgressTimeout is the timeout for the same query before a node is removed. It is longer than
-	// progressTimeout, so that a busy node is not mistaken for a dead one.
-	removalProgressTimeout = 2 * time.Second
-)
 
 // lockChanges waits until no other membership change is running. Changes run one at a time, so that each is
 // validated against the result of the previous change.
@@ -89,7 +82,8 @@ func (m membership) prepareLossOfVote(ctx context.Context, id string, force bool
 		return rpc.ErrNotLeader
 	}
 	if !force {
-		nodes, err := m.peersWithProgress(ctx, removalProgressTimeout)
+		// Wait longer than for a status, so that a busy node is not mistaken for a dead one.
+		nodes, err := m.peersWithProgress(ctx, liveness.Call)
 		if err != nil {
 			return err
 		}
@@ -214,7 +208,7 @@ var _ syncv1.EdgeSyncServer = (*publish.Publisher)(nil)
 // different CAs, the nodes cannot trust each other. With different sealing keys, neither can use the access
 // keys that the other creates. done is false if the node does not respond.
 func (s *Server) checkPeerKeysMatch(ctx context.Context, address string) (done bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, s.node.Timing().Duration(liveness.Call))
 	defer cancel()
 	differs := func(file string) error {
 		return fmt.Errorf("the node at %s has another %s than this node, %s. "+

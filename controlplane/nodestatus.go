@@ -12,22 +12,25 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/cluster"
+	"github.com/posternhq/postern/internal/clock"
+	"github.com/posternhq/postern/internal/liveness"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 )
 
 // Peers lists the members, each with the index that it reports to have applied.
 func (m membership) Peers(ctx context.Context) ([]*adminv1.Node, error) {
-	return m.peersWithProgress(ctx, progressTimeout)
+	return m.peersWithProgress(ctx, liveness.Report)
 }
 
-func (m membership) peersWithProgress(ctx context.Context, timeout time.Duration) ([]*adminv1.Node, error) {
+func (m membership) peersWithProgress(ctx context.Context, limit liveness.Limit) ([]*adminv1.Node, error) {
 	peers, err := m.Node.Peers(ctx)
 	if err != nil {
 		return nil, clusterErrorToStatus(err)
 	}
 	nodes := make([]*adminv1.Node, len(peers))
 	reports := make([][]*clusterv1.LinkReport, len(peers))
+	timing := m.Timing()
 	var asked sync.WaitGroup
 	for i, p := range peers {
 		node := &adminv1.Node{Id: p.ID, Address: p.Address, Role: "follower", Applied: p.Applied, Reachable: p.Reachable}
@@ -45,10 +48,22 @@ func (m membership) peersWithProgress(ctx context.Context, timeout time.Duration
 		}
 		// Also ask a node that raft cannot reach: a hung disk stops raft, but the node still responds.
 		if p.ID != m.ID() {
+			timeout := timing.Duration(limit)
+			if p.IgnoresPings {
+				timeout /= 2
+			}
 			asked.Go(func() { reports[i] = m.fetchProgress(ctx, node, p.RaftID, timeout) })
 		}
 	}
 	asked.Wait()
+	for i, p := range peers {
+		if nodes[i].GetReachable() && p.RoundTrip > timing.SlowRoundTrip() {
+			nodes[i].SlowRoundTripMs = p.RoundTrip.Milliseconds()
+		}
+		if nodes[i].GetReachable() && p.ClockOffset.Abs() > clock.MaxOffset {
+			nodes[i].ClockOffsetMs = p.ClockOffset.Milliseconds()
+		}
+	}
 	describeLinks(nodes, peers, mergeLinks(m.Links(), peers, reports))
 	slices.SortFunc(nodes, func(a, b *adminv1.Node) int { return cmp.Compare(a.GetId(), b.GetId()) })
 	return nodes, nil

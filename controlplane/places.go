@@ -18,7 +18,6 @@ import (
 	"github.com/posternhq/postern/controlplane/service/apigateway"
 	"github.com/posternhq/postern/controlplane/snapshot"
 	"github.com/posternhq/postern/controlplane/state"
-	"github.com/posternhq/postern/internal/clock"
 	"github.com/posternhq/postern/internal/pki"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
@@ -33,7 +32,8 @@ func (s *Server) initPublisher(keyring *pki.Keyring) error {
 		Store:    s.node.Store(),
 		Term:     s.node.Term,
 		Faults:   s.cfg.Faults,
-		Schedule: delay.Schedule{Now: clock.Now},
+		Schedule: delay.Schedule{Now: s.node.Now},
+		Timing:   s.node.Timing,
 
 		BeforeWait: func(ctx context.Context) error { return s.publisher.CheckKeyHistory(ctx) },
 	})
@@ -60,6 +60,8 @@ func (s *Server) initPublisher(keyring *pki.Keyring) error {
 		Barrier:         s.barrier,
 		Nodes:           s.node.MemberAddresses,
 		Leader:          s.leaderConn,
+		Timing:          s.node.Timing,
+		Now:             s.node.Now,
 		Faults:          s.cfg.Faults,
 		Logger:          s.cfg.Logger.With("component", "publish", "node", s.cfg.ID),
 		Registerer:      s.cfg.Registerer,

@@ -3,7 +3,6 @@ package controlplane
 import (
 	"context"
 	"errors"
-	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -12,6 +11,7 @@ import (
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/cluster"
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/liveness"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -25,10 +25,6 @@ type proposer struct {
 
 func (s *Server) newProposer() proposer { return proposer{s.node, s.contact.lost.Load, s.sealer} }
 
-// cutOffReadTimeout is how long a read waits for a leader on a node that has lost contact. It is short,
-// because the caller may be able to use another node.
-const cutOffReadTimeout = 500 * time.Millisecond
-
 func (p proposer) Propose(ctx context.Context, txn *statev1.Txn) (state.Result, error) {
 	result, err := p.sealer.sealAndPropose(ctx, txn)
 	return result, clusterErrorToStatus(err)
@@ -37,7 +33,7 @@ func (p proposer) Propose(ctx context.Context, txn *statev1.Txn) (state.Result, 
 func (p proposer) ReadView(ctx context.Context) (*state.View, error) {
 	if p.cutOff() {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, cutOffReadTimeout)
+		ctx, cancel = context.WithTimeout(ctx, p.Timing().Duration(liveness.QuickRead))
 		defer cancel()
 	}
 	v, err := p.Node.ReadView(ctx)

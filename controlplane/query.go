@@ -12,13 +12,12 @@ import (
 	"github.com/posternhq/postern/controlplane/cluster"
 	"github.com/posternhq/postern/controlplane/publish"
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/liveness"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
 const (
-	// clusterQueryTimeout limits how long a node may take to ask its edges and DNS servers.
-	clusterQueryTimeout = 3 * time.Second
 	// lateNodeGrace is how long a query waits for the remaining nodes after every registered process has answered.
 	// These nodes can only add a process whose registration has not reached this node yet.
 	lateNodeGrace = 25 * time.Millisecond
@@ -31,6 +30,7 @@ type askFunc func(context.Context, *clusterv1.AskRequest) (*clusterv1.AskRespons
 // one node, so the query goes through every node.
 type clusterQuerier struct {
 	self     string
+	timing   liveness.Source
 	askLocal askFunc
 	view     func() *state.View
 	peers    func(ctx context.Context) ([]cluster.Peer, error)
@@ -41,13 +41,20 @@ func (s *Server) newClusterQuerier() clusterQuerier {
 	own := func(ctx context.Context, req *clusterv1.AskRequest) (*clusterv1.AskResponse, error) {
 		return &clusterv1.AskResponse{Replies: s.publisher.QueryClients(ctx, req.GetDomain(), req.GetQuery())}, nil
 	}
-	return clusterQuerier{self: s.cfg.ID, askLocal: own, view: s.node.StaleView, peers: s.node.Peers, dial: s.peers.Conn}
+	return clusterQuerier{
+		self:     s.cfg.ID,
+		askLocal: own,
+		view:     s.node.StaleView,
+		peers:    s.node.Peers,
+		dial:     s.peers.Conn,
+		timing:   s.node.Timing,
+	}
 }
 
 // Ask implements ask.Questions. It asks all nodes at once, and returns early if an answer is conclusive. It also
 // returns early once every registered process has answered, so that a hung node does not use up the caller's time.
 func (q clusterQuerier) Ask(ctx context.Context, domain syncv1.Domain, query *syncv1.Query) (*ask.Asked, error) {
-	ctx, cancel := context.WithTimeout(ctx, clusterQueryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, q.timing.Duration(liveness.Relay))
 	defer cancel()
 	peers, err := q.peers(ctx)
 	if err != nil {

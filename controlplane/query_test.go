@@ -18,6 +18,7 @@ import (
 	"github.com/posternhq/postern/controlplane/ask"
 	"github.com/posternhq/postern/controlplane/cluster"
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/liveness"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -136,7 +137,7 @@ func TestAskWithHungNode(t *testing.T) {
 	}
 	domains := map[string]syncv1.Domain{"edge": syncv1.Domain_DOMAIN_EDGE, "authority": syncv1.Domain_DOMAIN_DNS}
 	for kind, domain := range domains {
-		for wait, silent := range map[time.Duration][]string{lateNodeGrace: nil, clusterQueryTimeout: {"far"}} {
+		for wait, silent := range map[time.Duration][]string{lateNodeGrace: nil, q.timing.Duration(liveness.Relay): {"far"}} {
 			q.view = registered(t, kind, append(silent, "near")...)
 			synctest.Test(t, func(t *testing.T) {
 				began := time.Now()

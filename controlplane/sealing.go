@@ -14,6 +14,7 @@ import (
 	"github.com/posternhq/postern/controlplane/cluster"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/pki"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -35,8 +36,6 @@ const (
 	sealCheckInterval = 200 * time.Millisecond
 	// sealRetryDelay is the pause after a failed attempt to encrypt the stored records.
 	sealRetryDelay = time.Second
-	// versionCheckTimeout is how long a member may take to report its version.
-	versionCheckTimeout = 2 * time.Second
 	// maxResealTxnBytes is the size limit of one transaction that encrypts existing records.
 	maxResealTxnBytes = 256 << 10
 )
@@ -47,8 +46,9 @@ var errOlderMember = errors.New("runs an older version")
 // sealer proposes a node's transactions to raft. If the cluster has turned on encryption of stored records
 // (sealing), sealer first encrypts the records in each transaction.
 type sealer struct {
-	node *cluster.Node
-	keys *pki.Keyring
+	timing liveness.Source
+	node   *cluster.Node
+	keys   *pki.Keyring
 	// peerSupportsSealing reports whether the node at an address runs a version of Postern that can decrypt sealed
 	// records.
 	peerSupportsSealing func(ctx context.Context, address string) (bool, error)
@@ -129,7 +129,7 @@ func (s *sealer) checkSupportsSealing(ctx context.Context, member cluster.Peer) 
 	if member.ID == s.node.ID() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, versionCheckTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.timing.Duration(liveness.Call))
 	defer cancel()
 	opens, err := s.peerSupportsSealing(ctx, member.Address)
 	if err != nil {

@@ -135,7 +135,7 @@ func New(cfg Config) (*Server, error) {
 	s.peers.Options = s.node.DialOptions()
 
 	// Authentication and all services work on the state of the cluster node, so they are created after it.
-	s.sealer = &sealer{node: s.node, keys: keyring, peerSupportsSealing: s.peerSupportsSealing}
+	s.sealer = &sealer{node: s.node, timing: s.node.Timing, keys: keyring, peerSupportsSealing: s.peerSupportsSealing}
 	s.sealingKeys = keyring.KeyIDs()
 	s.guard = auth.New(auth.Config{
 		View:       s.newProposer().ReadView,
@@ -169,6 +169,7 @@ func New(cfg Config) (*Server, error) {
 	})
 	s.serviceConfig = service.Config{
 		Cluster:      s.newProposer(),
+		Now:          s.node.Now,
 		Logger:       cfg.Logger,
 		Keyring:      keyring,
 		Guarded:      cfg.Auth == AuthSigV4,
@@ -181,6 +182,7 @@ func New(cfg Config) (*Server, error) {
 	// services, and the services before the listeners, which copy the list of services.
 	s.rpc = rpc.New(rpc.Config{
 		Leadership: s.node,
+		Timing:     s.node.Timing,
 		Blocked:    func() error { return clusterErrorToStatus(s.node.WritesBlockedError()) },
 		Peer:       s.peers.Conn,
 		CutOff:     s.contact.lost.Load,
@@ -230,6 +232,7 @@ func (s *Server) registerServices() {
 		Config:        cfg,
 		Membership:    group,
 		Term:          s.node.Term,
+		Timing:        s.node.Timing,
 		Identity:      s.describeCluster,
 		Places:        s.barrier,
 		Questions:     s.newClusterQuerier(),
@@ -247,6 +250,7 @@ func (s *Server) registerServices() {
 
 		AuthorizeServiceCall: s.relay.Authorize,
 		CheckNotDiscarded:    s.checkNotDiscarded,
+		LeadershipChanged:    s.node.LeadershipChanged,
 	})
 	adminv1.RegisterAdminServer(s.rpc, s.admin)
 	clusterv1.RegisterPeerServer(s.rpc, peerServer{

@@ -13,13 +13,12 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/controlplane/envelope"
+	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/sched"
 )
 
 const (
-	// handOverTimeout limits how long a stopping leader looks for a successor.
-	handOverTimeout = 3 * time.Second
 	// drainTimeout limits how long calls in flight may take at shutdown.
 	drainTimeout = 10 * time.Second
 	// relayTimeout replaces drainTimeout while the node is calling an AWS service for an edge. It covers the 29 seconds
@@ -143,7 +142,7 @@ func (s *Server) CloseAPI() {
 // is either committed, or refused with an error that makes the sender retry at the next leader.
 func (s *Server) drain() {
 	s.node.ExpectStop()
-	ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), s.node.Timing().Duration(liveness.Relay))
 	defer cancel()
 	if err := s.node.HandOverLeadership(ctx); err != nil {
 		s.cfg.Logger.Info("no other node took over the leadership", "component", "controlplane", "node", s.cfg.ID, "error", err)

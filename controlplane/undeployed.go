@@ -10,7 +10,6 @@ import (
 	"github.com/posternhq/postern/controlplane/model/delay"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/apigateway"
-	"github.com/posternhq/postern/internal/clock"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -61,7 +60,7 @@ func (s *Server) listPendingEffects(ctx context.Context) ([]*adminv1.PendingEffe
 	if err != nil {
 		return nil, err
 	}
-	pending := delay.Schedule{Now: clock.Now}.Watch(v, v.Index(), true, true)
+	pending := delay.Schedule{Now: s.node.Now}.Watch(v, v.Index(), true, true)
 	return pending(v), nil
 }
 

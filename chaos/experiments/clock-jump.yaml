@@ -1,7 +1,7 @@
 title: The leader's clock jumps
 description: >-
-  Elections, leases and timeouts do not depend on wall clocks. DNS changes do, and propagate as
-  usual once the clock is corrected.
+  Elections, leases and timeouts do not depend on wall clocks. DNS changes do, so the leader
+  schedules them by the time on which most nodes agree.
 steady-state-hypothesis:
   title: Guarantees 1, 2 and 11 are kept
   probes:

@@ -26,6 +26,7 @@ import (
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/clock"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/sched"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
@@ -57,10 +58,11 @@ func (l *cluster) startNode(m *member) error {
 	}
 	n := &node{cluster: l, p: p, consensus: c, faults: fault.NewSet(m.name)}
 	l.faultSets = append(l.faultSets, n.faults)
-	n.writes = service.Config{Cluster: c, Now: p.wallClock, Rand: l.randomReader(), Sched: p, FaultHit: l.countDNSFaultHit}.WithDefaults()
+	n.writes = service.Config{Cluster: c, Now: n.agreedTime, Rand: l.randomReader(), Sched: p, FaultHit: l.countDNSFaultHit}.WithDefaults()
 	peer := func(name string) (grpc.ClientConnInterface, error) { return grpcChannel{l, p, name}, nil }
 	n.rpc = rpc.New(rpc.Config{
 		Leadership: c,
+		Timing:     c.timing,
 		Peer:       peer,
 		CutOff:     func() bool { return n.cutOff },
 		Validate:   constraint.Validate,
@@ -69,7 +71,8 @@ func (l *cluster) startNode(m *member) error {
 		Rand:       l.randomReader(),
 	})
 	n.barrier = publish.NewBarrier(publish.BarrierConfig{
-		View: n.leaderView, Store: c.store, Term: c.Term, Faults: n.faults, Sched: p, Schedule: delay.Schedule{Now: p.wallClock},
+		View: n.leaderView, Store: c.store, Term: c.Term, Faults: n.faults, Sched: p, Schedule: delay.Schedule{Now: n.agreedTime},
+		Timing: c.timing,
 	})
 	n.publisher, err = publish.New(publish.Config{
 		Node:  m.name,
@@ -82,6 +85,7 @@ func (l *cluster) startNode(m *member) error {
 		Register: n.registerPlaces,
 		Barrier:  n.barrier,
 		Leader:   n.leaderConn,
+		Timing:   c.timing,
 		Faults:   n.faults,
 		Sched:    p,
 		Logger:   l.recorder.logger(p),
@@ -97,6 +101,7 @@ func (l *cluster) startNode(m *member) error {
 		Places:     n.barrier,
 		Peer:       peer,
 		AllowReset: true,
+		Timing:     c.timing,
 	}))
 	m.node = n
 	m.consensus = c
@@ -108,6 +113,20 @@ func (l *cluster) startNode(m *member) error {
 	p.Go(func() { n.runExpiryLoop(ctx) })
 	p.Go(func() { n.runDNSClockLoop(ctx) })
 	return nil
+}
+
+// agreedTime returns the time on which most nodes agree. A node that is down counts with the right time.
+func (n *node) agreedTime() time.Time {
+	own := n.p.wallClock()
+	var offsets []time.Duration
+	for _, name := range n.cluster.nodes {
+		reading := epoch.Add(n.p.world.now())
+		if peer := n.cluster.byName[name].process; peer != nil {
+			reading = peer.wallClock()
+		}
+		offsets = append(offsets, reading.Sub(own))
+	}
+	return own.Add(clock.Correction(offsets))
 }
 
 func (n *node) leaderView(ctx context.Context) (*state.View, error) {
@@ -146,7 +165,6 @@ func (n *node) watchLeadership(ctx context.Context) {
 
 const (
 	contactInterval      = time.Second
-	firstContactTimeout  = 5 * time.Second
 	dnsCleanupInterval   = 10 * time.Second
 	tokenCleanupInterval = time.Minute
 )
@@ -154,15 +172,15 @@ const (
 // monitorLeaderContact checks about once a second whether this node can reach a leader. If not, it marks the node as
 // cut off, which its RPC server, its health check and its snapshot publisher act on.
 func (n *node) monitorLeaderContact(ctx context.Context) {
-	for timeout := firstContactTimeout; ; timeout = 3 * n.cluster.heartbeatTimeout {
+	for limit := liveness.PatientRead; ; limit = liveness.Contact {
 		changed := n.consensus.LeadershipChanged()
-		asking, cancel := sched.WithTimeout(ctx, n.p, timeout, nil)
+		asking, cancel := sched.WithTimeout(ctx, n.p, n.consensus.timing().Duration(limit), nil)
 		index, err := n.consensus.LatestIndex(asking)
 		cancel()
 		n.cutOff = err != nil
 		n.publisher.SetLeaderContactLost(n.cutOff)
 		if err == nil {
-			soon, cancel := sched.WithTimeout(ctx, n.p, publish.MaxLag, nil)
+			soon, cancel := sched.WithTimeout(ctx, n.p, n.consensus.timing().Duration(liveness.Lag), nil)
 			_, late := n.consensus.WaitIndex(soon, index)
 			cancel()
 			n.publisher.SetLagging(late != nil)
@@ -215,7 +233,7 @@ func (n *node) runDNSClockLoop(ctx context.Context) {
 func (n *node) serveUnary(ctx context.Context, method string, in, out proto.Message, header *metadata.MD) error {
 	if method == healthv1.Health_Check_FullMethodName {
 		answer := out.(*healthv1.HealthCheckResponse)
-		asking, cancel := sched.WithTimeout(ctx, n.p, 500*time.Millisecond, nil)
+		asking, cancel := sched.WithTimeout(ctx, n.p, n.consensus.timing().Duration(liveness.QuickRead), nil)
 		defer cancel()
 		answer.Status = healthv1.HealthCheckResponse_SERVING
 		if _, err := n.consensus.ReadView(asking); err != nil || n.cutOff {

@@ -17,7 +17,6 @@ import (
 
 // These limits mirror those of package cluster.
 const (
-	readTimeout = 5 * time.Second
 	// minBackoff is the first pause after a failed heartbeat.
 	minBackoff      = 10 * time.Millisecond
 	maxTxnsPerEntry = 1024

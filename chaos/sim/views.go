@@ -9,6 +9,7 @@ import (
 	"github.com/posternhq/postern/controlplane/api/rpc"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/sched"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -39,7 +40,7 @@ func (c *raftNode) Propose(ctx context.Context, txn *statev1.Txn) (state.Result,
 
 // ReadView implements service.Cluster.
 func (c *raftNode) ReadView(ctx context.Context) (*state.View, error) {
-	ctx, cancel := sched.WithTimeout(ctx, c.p, readTimeout, errNoLeader)
+	ctx, cancel := sched.WithTimeout(ctx, c.p, c.timing().Duration(liveness.PatientRead), errNoLeader)
 	defer cancel()
 	index, err := c.LatestIndex(ctx)
 	if err != nil {
@@ -194,3 +195,16 @@ func (c *raftNode) LeadershipChanged() <-chan struct{} { return c.leadershipChan
 
 // Term returns the current term.
 func (c *raftNode) Term() uint64 { return c.term }
+
+// timing returns what a real node measures with its pings.
+func (c *raftNode) timing() liveness.Timing {
+	timing := liveness.Timing{HeartbeatTimeout: c.cluster.heartbeatTimeout}
+	network := c.cluster.network
+	for _, peer := range c.cluster.nodes {
+		out, back := network.faultsBetween(c.p.name, peer), network.faultsBetween(peer, c.p.name)
+		if !network.isCut(c.p.name, peer) && !out.blackhole && !back.blackhole {
+			timing.RoundTrip = max(timing.RoundTrip, out.delay+back.delay)
+		}
+	}
+	return timing
+}

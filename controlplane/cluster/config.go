@@ -22,6 +22,7 @@ import (
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/file/durable"
+	"github.com/posternhq/postern/internal/liveness"
 )
 
 // Server is one initial voter.
@@ -100,8 +101,6 @@ type Config struct {
 	// DiskTimeout is how long one log write may take on the leader's disk before
 	// the other nodes elect a new leader. Default 1.8 election timeouts.
 	DiskTimeout time.Duration
-	// ReadTimeout bounds a ReadView whose ctx has no earlier deadline. Default 5 s.
-	ReadTimeout time.Duration
 	// CompareInterval is the least time between two comparisons of a follower's state with the
 	// leader's. Default 5 s.
 	CompareInterval time.Duration
@@ -167,12 +166,11 @@ func (c Config) withDefaults() (Config, error) {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
-	c.HeartbeatTimeout = cmp.Or(c.HeartbeatTimeout, time.Second)
+	c.HeartbeatTimeout = cmp.Or(c.HeartbeatTimeout, liveness.DefaultHeartbeatTimeout)
 	c.ElectionTimeout = max(c.ElectionTimeout, c.HeartbeatTimeout)
 	c.LeaseTimeout = min(cmp.Or(c.LeaseTimeout, c.HeartbeatTimeout), c.HeartbeatTimeout)
 	c.CommitTimeout = cmp.Or(c.CommitTimeout, 50*time.Millisecond)
 	c.DiskTimeout = cmp.Or(c.DiskTimeout, c.ElectionTimeout*9/5)
-	c.ReadTimeout = cmp.Or(c.ReadTimeout, 5*time.Second)
 	c.CompareInterval = cmp.Or(c.CompareInterval, 5*time.Second)
 	c.SnapshotInterval = cmp.Or(c.SnapshotInterval, 30*time.Second)
 	c.SnapshotThreshold = cmp.Or(c.SnapshotThreshold, 8192)

@@ -11,13 +11,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/posternhq/postern/internal/liveness"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 )
 
 const (
-	// introduceTimeout limits one Introduce call, in which two nodes exchange their IDs and addresses. A
-	// slower peer counts as unreachable.
-	introduceTimeout = time.Second
 	// maxIntroduceInterval is the retry interval for peers that have not answered yet.
 	maxIntroduceInterval = 2 * time.Second
 )
@@ -70,7 +68,7 @@ func (n *Node) sendIntroduce(ctx context.Context, address string) (*clusterv1.In
 	if n.cfg.PeerConn == nil {
 		return nil, ErrUnreachable
 	}
-	ctx, cancel := context.WithTimeout(ctx, introduceTimeout)
+	ctx, cancel := context.WithTimeout(ctx, n.Timing().Duration(liveness.Call))
 	defer cancel()
 	conn, err := n.cfg.PeerConn(address)
 	if err != nil {

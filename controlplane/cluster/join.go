@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/posternhq/postern/internal/liveness"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 )
 
@@ -135,7 +136,7 @@ func (n *Node) checkNewPeer(ctx context.Context, name, address string) (*cluster
 			"%w: other nodes can't reach %s at address %q: it must be HOST:PORT, which the node sets with --advertise",
 			ErrRefused, name, address)
 	}
-	if err := n.gate.probe(address, time.Second); err != nil {
+	if err := n.gate.probe(address, n.Timing().Duration(liveness.Report)); err != nil {
 		return nil, fmt.Errorf("%w: node %s can't be reached at %s: %w", ErrUnreachable, name, address, err)
 	}
 	found, err := n.sendIntroduce(ctx, address)

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/posternhq/postern/internal/clock"
 	"github.com/posternhq/postern/internal/sched"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 )
@@ -49,6 +50,7 @@ type peerLink struct {
 	reportedAt      time.Time
 	// warmedAt is when the raft connections were last opened or tested. It is zero if a ping has failed since.
 	warmedAt time.Time
+	timing   peerTiming
 }
 
 func newLinkTable(heartbeatTimeout time.Duration) *linkTable {
@@ -65,6 +67,10 @@ func (t *linkTable) update(id string, change func(*peerLink)) {
 
 func (t *linkTable) hasCurrentReport(link peerLink) bool {
 	return time.Since(link.reportedAt) < reportLifetime*t.interval
+}
+
+func (t *linkTable) isUnanswered(link peerLink) bool {
+	return !link.unansweredSince.IsZero() && time.Since(link.unansweredSince) > linkTimeout*t.interval
 }
 
 func (t *linkTable) recordPingSent(id string) {
@@ -110,7 +116,7 @@ func (t *linkTable) unanswered() (ids []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for id, link := range t.peers {
-		if !link.unansweredSince.IsZero() && time.Since(link.unansweredSince) > linkTimeout*t.interval {
+		if t.isUnanswered(link) {
 			ids = append(ids, id)
 		}
 	}
@@ -175,7 +181,7 @@ func (s *PeerServer) Ping(_ context.Context, req *clusterv1.PingRequest) (*clust
 	if s.node.members().contains(req.GetReport().GetId()) {
 		s.node.links.recordRequest(req.GetReport())
 	}
-	return &clusterv1.PingResponse{Report: s.node.linkReport()}, nil
+	return &clusterv1.PingResponse{Report: s.node.linkReport(), ClockUnixNano: clock.Now().UnixNano()}, nil
 }
 
 // runPingLoop pings the other members until ctx ends. On a follower, it also keeps raft connections to the voters open,
@@ -219,6 +225,7 @@ func (n *Node) ping(ctx context.Context, peer raft.Server) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, pingTimeout*n.links.interval)
 	defer cancel()
+	sentAt := time.Now()
 	response, err := clusterv1.NewPeerClient(conn).Ping(ctx, &clusterv1.PingRequest{Report: n.linkReport()})
 	switch {
 	case status.Code(err) == codes.Unimplemented:
@@ -231,6 +238,7 @@ func (n *Node) ping(ctx context.Context, peer raft.Server) error {
 	default:
 		n.links.recordResponse(response.GetReport())
 	}
+	n.links.update(id, func(link *peerLink) { link.timing.record(sentAt, response.GetClockUnixNano()) })
 	return nil
 }
 

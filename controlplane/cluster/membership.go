@@ -26,6 +26,12 @@ type Peer struct {
 	Applied uint64
 	// LastContact is the time since the last contact with the peer; 0 for this node.
 	LastContact time.Duration
+	// IgnoresPings is true if the peer has not responded to this node's pings for some time.
+	IgnoresPings bool
+	// RoundTrip is the shortest of the latest round trips to the peer.
+	RoundTrip time.Duration
+	// ClockOffset is by how much the member's clock is ahead of Node.Now.
+	ClockOffset time.Duration
 }
 
 // Peers returns the members.
@@ -60,6 +66,7 @@ func (n *Node) Peers(context.Context) ([]Peer, error) {
 			p.LastContact = now.Sub(heard)
 			p.Reachable = p.LastContact < 2*n.cfg.HeartbeatTimeout
 		}
+		n.describeTiming(&p)
 		peers = append(peers, p)
 	}
 	return peers, nil

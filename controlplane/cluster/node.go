@@ -163,10 +163,6 @@ func (n *Node) ID() string { return n.cfg.ID }
 // InstanceID returns the random ID of the node's data directory.
 func (n *Node) InstanceID() string { return n.identity.instanceID() }
 
-// HeartbeatTimeout returns the time without contact after which followers start an
-// election.
-func (n *Node) HeartbeatTimeout() time.Duration { return n.cfg.HeartbeatTimeout }
-
 // ExpectStop announces that this node, or its peers, stop soon. From then on, raft's errors about
 // peers are logged at debug level.
 func (n *Node) ExpectStop() { n.stopExpected.Store(true) }

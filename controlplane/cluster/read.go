@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/liveness"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 )
 
@@ -67,9 +68,9 @@ func (r *readBatcher) close() {
 }
 
 // ReadView returns a View that contains every write acknowledged, by any node,
-// before the call. It waits for a leader for at most ReadTimeout.
+// before the call. It waits for a leader for at most liveness.PatientRead.
 func (n *Node) ReadView(ctx context.Context) (*state.View, error) {
-	ctx, cancel := context.WithTimeout(ctx, n.cfg.ReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, n.Timing().Duration(liveness.PatientRead))
 	defer cancel()
 	index, err := n.LatestIndex(ctx)
 	if err != nil {
@@ -202,9 +203,9 @@ func (n *Node) runReadIndexLoop(ctx context.Context, r *raft.Raft, t *transport)
 		if round == nil {
 			continue
 		}
-		// Limit the attempt to two election timeouts. After that long, the node being asked has probably
-		// been replaced as leader.
-		rctx, cancel := context.WithTimeout(ctx, 2*n.cfg.ElectionTimeout)
+		// Limit the attempt to two election timeouts, besides its round trips. After that long, the node being asked
+		// has probably been replaced as leader.
+		rctx, cancel := context.WithTimeout(ctx, 2*n.cfg.ElectionTimeout+3*n.Timing().RoundTrip)
 		if n.IsLeader() {
 			round.index, round.err = n.leaderReadIndex(rctx, r, t)
 		} else {

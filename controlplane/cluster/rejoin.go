@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/sched"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 )
@@ -71,7 +72,7 @@ func (n *Node) findLeader(ctx context.Context) (contact clusterv1.PeerClient, me
 			continue
 		}
 		peer := clusterv1.NewPeerClient(conn)
-		asking, cancel := context.WithTimeout(ctx, introduceTimeout)
+		asking, cancel := context.WithTimeout(ctx, n.Timing().Duration(liveness.Call))
 		response, err := peer.IsMember(asking, &clusterv1.IsMemberRequest{Id: n.cfg.ID, ByName: true})
 		cancel()
 		if err == nil {

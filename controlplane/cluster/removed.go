@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/posternhq/postern/internal/liveness"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 )
 
@@ -82,7 +83,7 @@ func (n *Node) CheckNotRemoved(ctx context.Context) error {
 		if err != nil {
 			continue
 		}
-		asking, cancel := context.WithTimeout(ctx, introduceTimeout)
+		asking, cancel := context.WithTimeout(ctx, n.Timing().Duration(liveness.Call))
 		answer, err := clusterv1.NewPeerClient(conn).IsMember(asking, &clusterv1.IsMemberRequest{Id: n.RaftID()})
 		cancel()
 		if err == nil && !answer.GetMember() {

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/sched"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 )
@@ -24,8 +25,6 @@ const (
 )
 
 const (
-	// suffrageTimeout limits a SetSuffrage call, which writes a file.
-	suffrageTimeout = 5 * time.Second
 	// promotionTimeout limits one request for a vote.
 	promotionTimeout = 30 * time.Second
 	// joinerPatience is how long WaitForVote tolerates a node that does not work. It covers a restart.
@@ -48,7 +47,7 @@ func (s *PeerServer) SetSuffrage(_ context.Context, req *clusterv1.SetSuffrageRe
 }
 
 func (n *Node) sendSuffrage(ctx context.Context, id, address string, voter bool) error {
-	ctx, cancel := context.WithTimeout(ctx, suffrageTimeout)
+	ctx, cancel := context.WithTimeout(ctx, n.Timing().Duration(liveness.PatientRead))
 	defer cancel()
 	conn, err := n.cfg.PeerConn(address)
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/posternhq/postern/controlplane/state"
 	snapshotdelivery "github.com/posternhq/postern/internal/delivery"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/sched"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
@@ -27,12 +28,6 @@ import (
 var ErrNotLeader = status.Error(codes.Unavailable, "this node is not the leader")
 
 const (
-	// unreachableAfter is how long a place (an edge, name server or resolver) may be out of contact before
-	// it is reported as unreachable, unless the cluster has many edges.
-	unreachableAfter = 3 * time.Second
-	// electionGracePeriod is the grace period after an election. During it, an edge or DNS server that the new
-	// leader has not heard from counts as starting rather than unreachable.
-	electionGracePeriod = 5 * time.Second
 	// progressInterval is the minimum interval between progress reports of Wait.
 	progressInterval = 100 * time.Millisecond
 )
@@ -62,6 +57,8 @@ type BarrierConfig struct {
 	Schedule Schedule
 	// Sched defaults to ordinary goroutines and real time.
 	Sched sched.Scheduler
+	// Timing determines how long other nodes may take. It may be nil.
+	Timing liveness.Source
 }
 
 // Barrier runs on the leader. It tracks the version that each place (edge, name server or resolver) has
@@ -352,7 +349,7 @@ func (b *Barrier) describeReports(p *statev1.Place, now time.Time) *adminv1.Plac
 	s := b.stateOfPlace(p)
 	if s == nil {
 		out.State, out.Reason = "starting", "no contact since this leader was elected"
-		if now.Sub(b.electedAt) > electionGracePeriod {
+		if !b.isNewlyElected(now) {
 			out.State = "unreachable"
 		}
 		return out
@@ -380,6 +377,11 @@ func (b *Barrier) describeReports(p *statev1.Place, now time.Time) *adminv1.Plac
 	return out
 }
 
+// isNewlyElected reports whether a place that this leader has not heard from still counts as starting. The caller holds b.mu.
+func (b *Barrier) isNewlyElected(now time.Time) bool {
+	return now.Sub(b.electedAt) <= b.cfg.Timing.Duration(liveness.PatientRead)
+}
+
 // isUnreachable reports whether a place has no stream, or is silent. The caller holds b.mu.
 func (b *Barrier) isUnreachable(s *placeState, now time.Time) bool {
 	return s.node == "" || now.Sub(s.lastContact) > b.silenceLimit()
@@ -387,7 +389,7 @@ func (b *Barrier) isUnreachable(s *placeState, now time.Time) bool {
 
 // silenceLimit returns how long a place may be silent until it is unreachable. The caller holds b.mu.
 func (b *Barrier) silenceLimit() time.Duration {
-	return unreachableAfter + snapshotdelivery.HeartbeatDelay(b.cachedEdgeCount.edges)
+	return b.cfg.Timing.Duration(liveness.Relay) + snapshotdelivery.HeartbeatDelay(b.cachedEdgeCount.edges)
 }
 
 func summarizeRejections(list []*syncv1.Rejection) string {

@@ -53,9 +53,6 @@ func waitForView(ctx context.Context, on sched.Scheduler, s Store, ok func(*stat
 }
 
 const (
-	// catchUpTimeout is how long a new stream waits for this node to catch up to the version that the stream
-	// needs.
-	catchUpTimeout = 10 * time.Second
 	// minKeepaliveInterval is how long a stream of a small cluster may be idle before the node sends a Current
 	// message as a keepalive. This is rarely needed, because the node also responds to heartbeats.
 	minKeepaliveInterval = 1500 * time.Millisecond
@@ -63,6 +60,4 @@ const (
 	minReportInterval = 20 * time.Millisecond
 	// reportPollInterval is how often a node checks for something to report when nothing wakes it.
 	reportPollInterval = 250 * time.Millisecond
-	// reportTimeout is how long the leader may stay silent while a report is waiting for its response.
-	reportTimeout = 2 * time.Second
 )

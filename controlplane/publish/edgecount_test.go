@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/posternhq/postern/internal/liveness"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -48,7 +49,7 @@ func TestSilenceLimitGrowsWithTheFleet(t *testing.T) {
 				b.put(edgePlace(fmt.Sprint("e", i), 0))
 			}
 			b.countActiveEdges()
-			time.Sleep(electionGracePeriod)
+			time.Sleep(liveness.Timing{}.Duration(liveness.PatientRead))
 			b.acks("e0", 1)
 			time.Sleep(limit)
 			if active, _ := b.Presence(edgePlace("e0", 0)); !active {

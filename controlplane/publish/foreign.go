@@ -11,6 +11,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/lineage"
+	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/sched"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
@@ -103,7 +104,7 @@ func (p *Publisher) refuseIfAhead(ctx context.Context, h *syncv1.Hello) error {
 	if p.cfg.ReadView == nil || p.cutOff.Load() || caughtUp(p.cfg.Store.View()) {
 		return nil
 	}
-	ctx, cancel := sched.WithTimeout(ctx, p.cfg.Sched, catchUpTimeout, nil)
+	ctx, cancel := sched.WithTimeout(ctx, p.cfg.Sched, p.cfg.Timing.Duration(liveness.Recovery), nil)
 	defer cancel()
 	// A client can be ahead for a moment, because a follower can apply an entry before the leader does.
 	grace, cancelGrace := sched.WithTimeout(ctx, p.cfg.Sched, aheadGracePeriod, nil)

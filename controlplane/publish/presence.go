@@ -33,7 +33,7 @@ func (b *Barrier) Presence(p *statev1.Place) (active, stopped bool) {
 	now := b.cfg.Sched.Now()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !b.stillLeads(b.election) || now.Sub(b.electedAt) <= electionGracePeriod {
+	if !b.stillLeads(b.election) || b.isNewlyElected(now) {
 		// A new leader has not heard from every node yet.
 		return true, false
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/posternhq/postern/controlplane/snapshot"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/sched"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
@@ -73,6 +74,10 @@ type Config struct {
 	Sched      sched.Scheduler
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
+	// Timing determines how long other nodes may take. It may be nil.
+	Timing liveness.Source
+	// Now returns the time with which clients compare their clocks. If it is nil, they do not.
+	Now func() time.Time
 }
 
 // Publisher streams configuration snapshots from one node to its edges and DNS servers. It implements the
@@ -88,7 +93,7 @@ type Publisher struct {
 	stopped chan struct{}
 	// cutOff is true while this node has lost contact with the leader. SetLeaderContactLost sets it.
 	cutOff atomic.Bool
-	// lagging is true while this node is more than MaxLag behind the leader. SetLagging sets it.
+	// lagging is true while this node is more than liveness.Lag behind the leader. SetLagging sets it.
 	lagging atomic.Bool
 	// edges is the number of edges that share the rate limits, as last reported by the leader, or 0 if
 	// unknown.
@@ -160,10 +165,7 @@ func (p *Publisher) Run(ctx context.Context) error {
 // they can move to another node.
 func (p *Publisher) SetLeaderContactLost(cutOff bool) { p.setAndNotify(&p.cutOff, cutOff) }
 
-// MaxLag is how long a node may take to apply a committed version before its clients should prefer another node.
-const MaxLag = 2 * time.Second
-
-// SetLagging records whether this node exceeds MaxLag. Its clients then move to a node that is up to date, if they
+// SetLagging records whether this node exceeds liveness.Lag. Its clients then move to a node that is up to date, if they
 // reach one. New streams are still accepted, because a client may reach no other node.
 func (p *Publisher) SetLagging(lagging bool) { p.setAndNotify(&p.lagging, lagging) }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/snapshot"
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/sched"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -128,7 +129,7 @@ func (p *Publisher) registrationOf(ctx context.Context, h *syncv1.Hello, info *s
 // commitRegistration registers edges, name servers or resolvers, and returns a version of this node's state that
 // contains the registration.
 func (p *Publisher) commitRegistration(ctx context.Context, req *adminv1.RegisterPlacesRequest) (index uint64, err error) {
-	ctx, cancel := sched.WithTimeout(ctx, p.cfg.Sched, catchUpTimeout, status.Error(codes.Unavailable,
+	ctx, cancel := sched.WithTimeout(ctx, p.cfg.Sched, p.cfg.Timing.Duration(liveness.Recovery), status.Error(codes.Unavailable,
 		"this node has not applied the registration yet"))
 	defer cancel()
 	if err := p.cfg.Register(ctx, req); err != nil {
@@ -210,7 +211,7 @@ func hasUnlistedPlaces(v *state.View, h *syncv1.Hello) bool {
 // waitForFeedIndex waits until this node can send the stream a snapshot of at least the version index.
 func (p *Publisher) waitForFeedIndex(ctx context.Context, s *subscription, index uint64) error {
 	on := p.cfg.Sched
-	for deadline := on.Now().Add(catchUpTimeout); ; {
+	for deadline := on.Now().Add(p.cfg.Timing.Duration(liveness.Recovery)); ; {
 		at, _, moved := s.feed.currentAndDueIndex()
 		if at >= index {
 			return nil

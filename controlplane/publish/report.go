@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/sched"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
@@ -74,9 +75,9 @@ func (p *Publisher) reportToLeaderOnce(ctx context.Context, to *leaderConn) erro
 	if len(marks) == 0 && len(refused) == 0 && !all {
 		return nil
 	}
-	// Cancel the report if the leader stays silent for reportTimeout. Measure silence rather than total
+	// Cancel the report if the leader stays silent. Measure silence rather than total
 	// time, because the first report to a leader lists all clients and may take a while.
-	silence := netx.NewSilenceOn(p.cfg.Sched, reportTimeout, netx.HeardOf(conn), to.cancel)
+	silence := netx.NewSilenceOn(p.cfg.Sched, p.cfg.Timing.Duration(liveness.Read), netx.HeardOf(conn), to.cancel)
 	defer silence.Pause()
 	if err := to.stream.Send(&clusterv1.ReportPlacesRequest{Node: p.cfg.Node, Reports: reports, Refused: refused}); err != nil {
 		return err
@@ -106,7 +107,7 @@ func (p *Publisher) reportToLocalBarrier(ctx context.Context, to *leaderConn) er
 		to.election = election
 		return nil
 	}
-	ctx, cancel := sched.WithTimeout(ctx, p.cfg.Sched, reportTimeout, nil)
+	ctx, cancel := sched.WithTimeout(ctx, p.cfg.Sched, p.cfg.Timing.Duration(liveness.Read), nil)
 	defer cancel()
 	index, err := p.cfg.Barrier.recordReportsAndReadIndex(ctx, election, p.cfg.Node, reports)
 	if err != nil {

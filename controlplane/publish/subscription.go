@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	snapshotdelivery "github.com/posternhq/postern/internal/delivery"
+	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/sched"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
@@ -187,7 +188,7 @@ func (s *subscription) serve(ctx context.Context, hello *syncv1.Hello) error {
 // the version in that confirmation.
 func (s *subscription) waitForHelloConfirmation(ctx context.Context) error {
 	on := s.p.cfg.Sched
-	for deadline := on.Now().Add(catchUpTimeout); ; {
+	for deadline := on.Now().Add(s.p.cfg.Timing.Duration(liveness.Recovery)); ; {
 		at, _, moved := s.feed.currentAndDueIndex()
 		if proof := s.p.clients.lastConfirmation(s.carrier); proof.seq >= s.helloSeq && at >= proof.requiredIndex {
 			return nil
@@ -310,6 +311,10 @@ func (s *subscription) sendCurrent(echo uint64, cutOff bool) error {
 		}
 	}
 	m := &syncv1.Current{Index: s.sent.Load(), Echo: echo, CutOff: cutOff, Edges: s.p.edges.Load(), Nodes: s.p.cfg.Nodes()}
+	m.HeartbeatTimeoutMs = s.p.cfg.Timing.Current().HeartbeatTimeout.Milliseconds()
+	if s.p.cfg.Now != nil {
+		m.ClockUnixNano = s.p.cfg.Now().UnixNano()
+	}
 	return s.rpc.Send(&syncv1.SubscribeResponse{Message: &syncv1.SubscribeResponse_Current{Current: m}})
 }
 

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/sched"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
@@ -88,7 +89,7 @@ func (p *Publisher) runUsageCommitLoop(ctx context.Context) {
 				break
 			}
 			pause := minUsageCommitInterval + time.Duration(clients)*usageCommitDelayPerCounter
-			attempt, cancel := sched.WithTimeout(ctx, on, reportTimeout, nil)
+			attempt, cancel := sched.WithTimeout(ctx, on, p.cfg.Timing.Duration(liveness.Read), nil)
 			err := p.cfg.Record(attempt, &clusterv1.RecordUsageRequest{Reports: reports})
 			cancel()
 			if err != nil {

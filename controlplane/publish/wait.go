@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/sched"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -177,7 +178,7 @@ func (w *waiter) checkPlaces(v *state.View) (waitStatus, error) {
 		case verdictBlocking:
 			if s := b.stateOfPlace(p); s != nil && s.cleanIndex >= w.index && !b.isUnreachable(s, now) {
 				f.addReportedEffects(p.GetId(), s.pendingEffectsUpTo(w.index))
-				f.recheckAfter = minTimeout(f.recheckAfter, unreachableAfter)
+				f.recheckAfter = minTimeout(f.recheckAfter, w.b.cfg.Timing.Duration(liveness.Relay))
 			} else {
 				f.blocking = append(f.blocking, p)
 			}

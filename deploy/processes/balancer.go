@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 
+	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/sched"
 	"github.com/posternhq/postern/internal/vpc/relay"
@@ -28,8 +29,9 @@ type apiBalancer struct {
 	// nodes lists the nodes that may be asked, in order of preference.
 	nodes func() []*member
 	// proxy is the address that serves CONNECT requests.
-	proxy string
-	log   *slog.Logger
+	proxy  string
+	timing liveness.Source
+	log    *slog.Logger
 
 	mu sync.Mutex
 	// failedChecks counts each node's consecutive failed health checks.
@@ -40,9 +42,8 @@ type apiBalancer struct {
 
 const (
 	// healthInterval is the interval between health checks, which ask each node whether it has contact with
-	// the leader. healthTimeout is the timeout of one check.
+	// the leader.
 	healthInterval = time.Second
-	healthTimeout  = time.Second
 	// maxFailedChecks is the number of failed health checks after which a node's connections are closed.
 	maxFailedChecks = 2
 	// firstReadTimeout is how long a client may take to send its first bytes.
@@ -51,8 +52,15 @@ const (
 	nodeConnectTimeout = 5 * time.Second
 )
 
-func newAPIBalancer(nodes func() []*member, proxy string, log *slog.Logger) *apiBalancer {
-	return &apiBalancer{nodes: nodes, proxy: proxy, log: log, failedChecks: map[*member]int{}, conns: map[*member]map[net.Conn]struct{}{}}
+func newAPIBalancer(nodes func() []*member, proxy string, timing liveness.Source, log *slog.Logger) *apiBalancer {
+	return &apiBalancer{
+		nodes:        nodes,
+		proxy:        proxy,
+		log:          log,
+		failedChecks: map[*member]int{},
+		conns:        map[*member]map[net.Conn]struct{}{},
+		timing:       timing,
+	}
 }
 
 // run serves the listener until ctx ends.
@@ -196,7 +204,7 @@ func (f *apiBalancer) watchHealth(ctx context.Context) {
 		for _, n := range f.nodes() {
 			conn := known[n]
 			if f.isHealthy(n) && conn != nil {
-				asking.Go(func() { f.recordHealth(n, hasLeaderContact(ctx, n, conn)) })
+				asking.Go(func() { f.recordHealth(n, f.hasLeaderContact(ctx, n, conn)) })
 				continue
 			}
 			if conn != nil {
@@ -210,7 +218,7 @@ func (f *apiBalancer) watchHealth(ctx context.Context) {
 				continue
 			}
 			known[n] = conn
-			asking.Go(func() { f.recordHealth(n, hasLeaderContact(ctx, n, conn)) })
+			asking.Go(func() { f.recordHealth(n, f.hasLeaderContact(ctx, n, conn)) })
 		}
 		asking.Wait()
 		f.closeUnhealthyConns()
@@ -257,11 +265,11 @@ func (f *apiBalancer) closeUnhealthyConns() {
 }
 
 // hasLeaderContact asks a node whether it has contact with the leader.
-func hasLeaderContact(ctx context.Context, n *member, conn *grpc.ClientConn) bool {
-	if !n.Running() {
+func (f *apiBalancer) hasLeaderContact(ctx context.Context, n *member, conn *grpc.ClientConn) bool {
+	if !isAwake(n) {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
+	ctx, cancel := context.WithTimeout(ctx, f.timing.Duration(liveness.QuickRead))
 	defer cancel()
 	answer, err := healthv1.NewHealthClient(conn).Check(ctx, &healthv1.HealthCheckRequest{Service: adminv1.Admin_ServiceDesc.ServiceName})
 	return err == nil && answer.GetStatus() == healthv1.HealthCheckResponse_SERVING

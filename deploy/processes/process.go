@@ -287,15 +287,13 @@ func (p *Process) Conn() (*grpc.ClientConn, error) {
 	return channel.ToCluster("passthrough:///"+p.API, insecure.NewCredentials())
 }
 
-// ClusterStatus asks a node for the status of the cluster.
+// ClusterStatus asks a node for the status of the cluster. The caller limits the time.
 func (p *Process) ClusterStatus(ctx context.Context) (*adminv1.StatusResponse, error) {
 	conn, err := p.Conn()
 	if err != nil {
 		return nil, err
 	}
 	defer conn.Close()
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
 	status, err := adminv1.NewAdminClient(conn).Status(ctx, &adminv1.StatusRequest{})
 	if err != nil {
 		return nil, fmt.Errorf("status of %s: %w", p.ID, err)

@@ -74,7 +74,7 @@ func (s *Supervisor) startServices(ctx context.Context, services *errgroup.Group
 		s.functions = functions.URL()
 		services.Go(func() error { return functions.Run(ctx) })
 	}
-	s.balancer = newAPIBalancer(s.listNodes, a.Proxy, s.log)
+	s.balancer = newAPIBalancer(s.listNodes, a.Proxy, s.timing, s.log)
 	health := debughttp.New(debughttp.Config{Listener: admin, Gatherer: gatherer{s}, Ready: s.checkReady})
 	s.faults = s.newFaults()
 	services.Go(func() error { return s.faults.Run(ctx) })

@@ -10,6 +10,7 @@ import (
 	"github.com/posternhq/postern/deploy/setup"
 	"github.com/posternhq/postern/internal/display/condition"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/sched"
 	"github.com/posternhq/postern/internal/supervision"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -104,13 +105,19 @@ func roleOrder(r fault.Role) int {
 	return slices.Index([]fault.Role{fault.Node, fault.Edge, fault.DNSServer}, r)
 }
 
-// statusTimeout limits how long a member may take to report its status.
+// statusTimeout limits how long a member may take to serve its metrics or its readiness, for which it asks nobody else.
 const statusTimeout = time.Second
+
+// timing implements liveness.Source. The nodes report only slow round trips, so it assumes the longest that is not slow.
+func (s *Supervisor) timing() liveness.Timing {
+	// The election timeout does not change while the cluster runs.
+	timing := liveness.Timing{HeartbeatTimeout: s.state.ElectionTimeout}
+	timing.RoundTrip = max(time.Duration(s.roundTrip.Load()), timing.SlowRoundTrip())
+	return timing
+}
 
 // Status collects the status of all members.
 func (s *Supervisor) Status(ctx context.Context) Status {
-	ctx, cancel := context.WithTimeout(ctx, 2*statusTimeout)
-	defer cancel()
 	var asking sync.WaitGroup
 	var cluster *adminv1.StatusResponse
 	asking.Go(func() { cluster = s.fetchClusterStatus(ctx) })
@@ -162,7 +169,7 @@ func (s *Status) setCondition(reported condition.Cluster) {
 // fetchClusterStatus returns the cluster's status from the best-informed node: a node that names a working leader, or
 // else the node that reaches the most voters. It returns nil if no node responds.
 func (s *Supervisor) fetchClusterStatus(ctx context.Context) *adminv1.StatusResponse {
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.timing().Duration(liveness.Call))
 	defer cancel()
 	working := map[string]bool{}
 	var nodes []*member
@@ -194,6 +201,7 @@ func (s *Supervisor) fetchClusterStatus(ctx context.Context) *adminv1.StatusResp
 		}
 	}
 	if best != nil {
+		s.roundTrip.Store(int64(condition.SlowestRoundTrip(best)))
 		s.lastKnown.Complete(best, time.Now())
 		s.history.noteStatus(best, s.faultTexts(), time.Now())
 	}

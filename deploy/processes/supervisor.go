@@ -56,6 +56,8 @@ type Supervisor struct {
 	faults   *Faults
 	// lastKnown stores the versions of the members across the deaths of nodes.
 	lastKnown condition.Memory
+	// roundTrip is the slowest round trip between the nodes in the latest status.
+	roundTrip atomic.Int64
 	history   history
 	// functions is the URL of the runner for deployed functions, or empty if there is none.
 	functions string

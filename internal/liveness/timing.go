@@ -4,7 +4,10 @@
 // a client that can do without the control plane stop waiting for it.
 package liveness
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // DefaultHeartbeatTimeout is the default of the nodes' --heartbeat.
 const DefaultHeartbeatTimeout = time.Second
@@ -20,6 +23,8 @@ type Timing struct {
 type Limit struct {
 	Heartbeats float64
 	RoundTrips int
+	// FollowsElections lets the limit shrink with a heartbeat timeout below the default.
+	FollowsElections bool
 }
 
 // readRoundTrips is the most that a linearizable read takes on a follower. A read waits for the batch before it. Each
@@ -29,36 +34,39 @@ const readRoundTrips = 6
 // These limits are shared by several packages, or must exceed each other.
 var (
 	// Report limits a node's report of its own state, on an open connection.
-	Report = Limit{1, 1}
+	Report = Limit{Heartbeats: 1, RoundTrips: 1}
 	// Status limits a request for the cluster's status, for which the leader collects a Report from each node.
-	Status = Limit{2, 3}
+	Status = Limit{Heartbeats: 2, RoundTrips: 3}
 	// Call limits a call that a node serves by itself, including a new connection.
-	Call = Limit{2, 4}
+	Call = Limit{Heartbeats: 2, RoundTrips: 4}
 	// QuickRead limits a linearizable read whose caller has an alternative, such as another node.
-	QuickRead = Limit{0.5, readRoundTrips}
+	QuickRead = Limit{Heartbeats: 0.5, RoundTrips: readRoundTrips}
 	// Read limits a linearizable read under one leader.
-	Read = Limit{2, readRoundTrips}
-	// Contact is how long a node may fail to read, or a place may be silent, until it counts as cut off.
-	Contact = Limit{3, readRoundTrips}
-	// FirstContact replaces Contact on a node that has just started, because the other nodes may start later.
-	FirstContact = Limit{5, readRoundTrips}
+	Read = Limit{Heartbeats: 2, RoundTrips: readRoundTrips}
+	// Contact is how long a node may fail to read until it counts as cut off.
+	Contact = Limit{Heartbeats: 3, RoundTrips: readRoundTrips, FollowsElections: true}
+	// Relay limits a message that passes through another node, such as the heartbeat of an edge or a query to it.
+	Relay = Limit{Heartbeats: 3, RoundTrips: readRoundTrips}
+	// PatientRead limits a read or a report that may have to wait for an election, or for nodes that start later.
+	PatientRead = Limit{Heartbeats: 5, RoundTrips: readRoundTrips}
 	// Lag is how long a node may take to apply a committed version until its clients prefer another node.
-	Lag = Limit{2, 2}
-	// Election is how long a caller waits for a new leader.
-	Election = Limit{10, readRoundTrips}
+	Lag = Limit{Heartbeats: 2, RoundTrips: 2}
+	// Recovery is how long a write waits for a new leader, and how long a node may take to catch up.
+	Recovery = Limit{Heartbeats: 10, RoundTrips: readRoundTrips}
 )
 
-// Duration returns the length of a limit. A heartbeat timeout below the default shortens no limit, because it is chosen
-// for quick elections, and does not make a busy process respond sooner.
+// Duration returns the length of a limit. A heartbeat timeout below the default normally shortens no limit, because it is
+// chosen for quick elections, and does not make a busy process respond sooner.
 func (t Timing) Duration(l Limit) time.Duration {
-	heartbeat := max(t.HeartbeatTimeout, DefaultHeartbeatTimeout)
+	heartbeat := cmp.Or(t.HeartbeatTimeout, DefaultHeartbeatTimeout)
+	if !l.FollowsElections {
+		heartbeat = max(heartbeat, DefaultHeartbeatTimeout)
+	}
 	return time.Duration(l.Heartbeats*float64(heartbeat)) + time.Duration(l.RoundTrips)*t.RoundTrip
 }
 
-// IsSlow reports whether a round trip is long enough to endanger elections, which need several round trips.
-func (t Timing) IsSlow(roundTrip time.Duration) bool {
-	return roundTrip > t.Duration(Limit{Heartbeats: 0.25})
-}
+// SlowRoundTrip returns the round trip above which a node is slow. An election needs several round trips.
+func (t Timing) SlowRoundTrip() time.Duration { return t.Duration(Limit{Heartbeats: 0.25}) }
 
 // Source returns the current Timing.
 type Source func() Timing

@@ -178,6 +178,11 @@ type Client struct {
 	started   chan struct{}
 	startOnce sync.Once
 
+	// heartbeatTimeout is the setting of the nodes, or 0 if it is unknown.
+	heartbeatTimeout atomic.Int64
+	// clockOffset is by how much this process's wall clock is certain to be ahead of the nodes' time.
+	clockOffset atomic.Int64
+
 	// index is written under mu, together with rejected.
 	index atomic.Uint64
 	// echo is the latest reading of Config.Clock at which the data was known to be up to date, or 0 if it

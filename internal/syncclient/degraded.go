@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/posternhq/postern/internal/clock"
 	"github.com/posternhq/postern/internal/file/durable"
 	"github.com/posternhq/postern/internal/file/stall"
 	"github.com/posternhq/postern/internal/sched"
@@ -49,7 +50,7 @@ type diskProbe struct {
 }
 
 // Degraded describes what is not working although the process is serving: a cache that can't be written,
-// and whatever Config.Degraded reports. It is empty if the client is healthy.
+// a wrong clock, and whatever Config.Degraded reports. It is empty if the client is healthy.
 func (c *Client) Degraded() string {
 	var reasons []string
 	if c.isCacheOutdated() {
@@ -57,12 +58,27 @@ func (c *Client) Degraded() string {
 	} else if reason := c.degraded.Load(); reason != nil {
 		reasons = append(reasons, *reason)
 	}
+	if offset := time.Duration(c.clockOffset.Load()); offset.Abs() > clock.MaxOffset {
+		reasons = append(reasons, "its clock is "+clock.DescribeOffset(offset)+" the nodes' time; synchronize both by NTP")
+	}
 	if c.cfg.Degraded != nil {
 		if reason := c.cfg.Degraded(); reason != "" {
 			reasons = append(reasons, reason)
 		}
 	}
 	return strings.Join(reasons, "; ")
+}
+
+// compareClock compares the wall clock with a reading of the nodes' time that is at most maxAge old.
+func (c *Client) compareClock(unixNano int64, maxAge time.Duration) {
+	var offset time.Duration
+	if unixNano != 0 {
+		offset = clock.Now().Sub(time.Unix(0, unixNano))
+	}
+	if offset > 0 {
+		offset = max(offset-maxAge, 0)
+	}
+	c.clockOffset.Store(int64(offset))
 }
 
 // lostCache marks the client as degraded because the disk cache could not be written, and schedules the

@@ -11,6 +11,7 @@ import (
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
+	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/sched"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
@@ -20,8 +21,6 @@ import (
 // server still sends the data that it has, and is as likely as any other to find the leader again.
 
 const (
-	// askPatience limits how long a server may take to say whether it has contact.
-	askPatience = 2 * time.Second
 	// settling is the maximum delay before a client switches to another server. After an election, nodes
 	// find the new leader within milliseconds of each other, and their clients should not all switch to the
 	// first of them.
@@ -75,9 +74,16 @@ func (c *Client) inContact(ctx context.Context, except string) (server string, f
 	return server, found
 }
 
+// askPatience limits how long a server may take to say whether it has contact. The client cannot measure the round trip
+// between the nodes, so it assumes the longest one with which elections work reliably.
+func (c *Client) askPatience() time.Duration {
+	heartbeat := max(time.Duration(c.heartbeatTimeout.Load()), liveness.DefaultHeartbeatTimeout)
+	return liveness.Timing{HeartbeatTimeout: heartbeat, RoundTrip: heartbeat / 2}.Duration(liveness.QuickRead)
+}
+
 // firstInContact asks all of the servers but one, and returns the first that has contact with the leader.
 func (c *Client) firstInContact(ctx context.Context, servers []string, except string) (server string, found bool) {
-	ctx, cancel := sched.WithTimeout(ctx, c.cfg.Sched, askPatience, nil)
+	ctx, cancel := sched.WithTimeout(ctx, c.cfg.Sched, c.askPatience(), nil)
 	defer cancel()
 	// first is the index of the server plus 1, so that 0 means none.
 	var first atomic.Int64

@@ -274,9 +274,11 @@ func (s *stream) take(parts []*syncv1.Snapshot) error {
 // ignored, since they may come from another clock.
 func (s *stream) current(m *syncv1.Current) {
 	echo := time.Duration(m.GetEcho())
+	s.c.heartbeatTimeout.Store(m.GetHeartbeatTimeoutMs() * int64(time.Millisecond))
 	if m.GetIndex() > s.c.set.index || echo < s.opened || echo > s.c.cfg.Clock() {
 		return
 	}
+	s.c.compareClock(m.GetClockUnixNano(), s.c.cfg.Clock()-echo)
 	if int64(echo) > s.c.echo.Load() {
 		if s.c.Stale() {
 			s.c.leaseStart.Store(m.GetIndex())

@@ -260,7 +260,9 @@ func (c *Cluster) Status(ctx context.Context) (*adminv1.StatusResponse, error) {
 		if !p.Running() {
 			continue
 		}
-		status, err := p.ClusterStatus(ctx)
+		asking, cancel := context.WithTimeout(ctx, 2*time.Second)
+		status, err := p.ClusterStatus(asking)
+		cancel()
 		if err == nil {
 			return status, nil
 		}

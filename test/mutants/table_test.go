@@ -35,7 +35,7 @@ const (
 	boundedCut   = "0s links edge2 nodes cut for 8s"
 	edgeRestarts = "1s links edge1 nodes cut for 6s, 500ms process edge1 kill for 500ms"
 	outage       = "1s process nodes kill for 8s, 500ms process edge1 kill for 500ms"
-	clockAhead   = "0s clock leader jump +1h for 3s"
+	clockAhead   = "0s clock nodes jump +1h for 3s"
 	dnsCut       = "0s links dns1 nodes cut for 2s"
 	longDNSCut   = "0s links dns1 nodes cut for 6s"
 	oldSnapshots = "0s snapshots edge1 old for 4s"

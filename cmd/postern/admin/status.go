@@ -55,6 +55,9 @@ type nodeJSON struct {
 	LastKnown  *lastKnownJSON `json:"last_known,omitempty"`
 	// CannotReach lists the running nodes that this node cannot call.
 	CannotReach []string `json:"cannot_reach,omitempty"`
+	// SlowRoundTripMs is set for a slow node, and ClockOffsetMs for a node with a wrong clock.
+	SlowRoundTripMs int64 `json:"slow_round_trip_ms,omitempty"`
+	ClockOffsetMs   int64 `json:"clock_offset_ms,omitempty"`
 }
 
 // lastKnownJSON is the last known version of a node or a place whose version is unknown.
@@ -141,16 +144,18 @@ func nodesJSON(nodes []*adminv1.Node) []nodeJSON {
 	out := []nodeJSON{}
 	for _, n := range nodes {
 		out = append(out, nodeJSON{
-			ID:             n.GetId(),
-			Address:        n.GetAddress(),
-			Role:           n.GetRole(),
-			Applied:        n.GetApplied(),
-			Reachable:      n.GetReachable(),
-			Problem:        n.GetProblem(),
-			MissingContent: n.GetMissingContent(),
-			Divergence:     n.GetDivergence(),
-			CannotReach:    n.GetCannotReach(),
-			LastKnown:      lastKnownOf(n.GetLastKnown()),
+			ID:              n.GetId(),
+			Address:         n.GetAddress(),
+			Role:            n.GetRole(),
+			Applied:         n.GetApplied(),
+			Reachable:       n.GetReachable(),
+			Problem:         n.GetProblem(),
+			MissingContent:  n.GetMissingContent(),
+			Divergence:      n.GetDivergence(),
+			CannotReach:     n.GetCannotReach(),
+			SlowRoundTripMs: n.GetSlowRoundTripMs(),
+			ClockOffsetMs:   n.GetClockOffsetMs(),
+			LastKnown:       lastKnownOf(n.GetLastKnown()),
 		})
 	}
 	return out

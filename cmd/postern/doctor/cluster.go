@@ -46,9 +46,8 @@ func (c *Command) cluster(ctx context.Context) (all []finding) {
 		return append(all, problem("cluster", err.Error(), "correct --api or the profile of the AWS CLI"))
 	}
 	defer closeConn()
-	asking, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	s, err := client.Status(asking, &adminv1.StatusRequest{})
+	// The node limits this call by its heartbeat timeout, and the client notices a node that hangs.
+	s, err := client.Status(ctx, &adminv1.StatusRequest{})
 	if err != nil {
 		return append(all, problem("cluster", status.Convert(err).Message(), statusFix(err)))
 	}
@@ -106,6 +105,14 @@ func nodeProblems(n *adminv1.Node, known condition.Cluster) (all []finding) {
 			fix += "; if it is gone permanently: postern admin peers remove " + n.GetId()
 		}
 		all = append(all, problem(name, "it can't be reached at "+n.GetAddress(), fix))
+	}
+	if slowness := condition.Slowness(n); slowness != "" {
+		all = append(all, problem(name, slowness,
+			"check its load and the network; if the nodes are this far apart, set their --heartbeat to at least four round trips"))
+	}
+	if wrongClock := condition.WrongClock(n); wrongClock != "" {
+		all = append(all, problem(name, wrongClock,
+			"synchronize it by NTP (timedatectl set-ntp true): signatures and certificates depend on the time"))
 	}
 	if n.GetDivergence() != "" {
 		all = append(all, problem(name, n.GetDivergence(),

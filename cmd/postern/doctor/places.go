@@ -4,16 +4,13 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/internal/display/condition"
 	"github.com/posternhq/postern/internal/display/progress"
+	"github.com/posternhq/postern/internal/liveness"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
-
-// catchUp is how long a healthy edge may take to acknowledge a version.
-const catchUp = 2 * time.Second
 
 // places checks what keeps edges, name servers and resolvers from serving the newest version. A DNS change
 // that is merely on its way is reported, but is not a problem.
@@ -78,7 +75,8 @@ func slowEdges(ctx context.Context, client adminv1.AdminClient, s *adminv1.Statu
 	if !slices.ContainsFunc(s.GetPlaces(), behind) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	catchUp := liveness.Timing{RoundTrip: condition.SlowestRoundTrip(s)}.Duration(liveness.Read)
+	ctx, cancel := context.WithTimeout(ctx, catchUp+patience)
 	defer cancel()
 	stream, err := client.Wait(ctx, &adminv1.WaitRequest{Index: s.GetIndex(), Kinds: []string{"edges"}, TimeoutMs: catchUp.Milliseconds()})
 	var result *adminv1.WaitResponse

@@ -14,12 +14,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/envelope"
+	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/sched"
 )
-
-// leaderPatience limits how long a write waits for a leader to be elected. It spans a few election
-// timeouts, after which the client gets an error. A node that knows that it is cut off fails immediately.
-const leaderPatience = 10 * time.Second
 
 // supersededGrace is how long a former leader may take to respond to a forwarded call after another node
 // has taken over. A healthy node needs only a fraction of that time.
@@ -78,7 +75,7 @@ func (s *Server) forward(ctx context.Context, m *method, req any, info *grpc.Una
 	}
 	// mayHaveWritten is true once an attempt has had an unknown outcome. Only the service can then tell the result.
 	mayHaveWritten := false
-	deadline := s.cfg.Sched.Now().Add(leaderPatience)
+	deadline := s.cfg.Sched.Now().Add(s.cfg.Timing.Duration(liveness.Recovery))
 	pause := 5 * time.Millisecond
 	for {
 		changed := s.cfg.Leadership.LeadershipChanged()

@@ -32,6 +32,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/envelope"
+	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/sched"
 	"github.com/posternhq/postern/internal/tracing"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
@@ -78,6 +79,8 @@ type Config struct {
 	Rand       io.Reader
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
+	// Timing determines how long other nodes may take. It may be nil.
+	Timing liveness.Source
 }
 
 // Server holds the registered services and calls them.

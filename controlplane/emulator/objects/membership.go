@@ -7,19 +7,17 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/liveness"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 )
 
 const (
-	// rollCallPatience is how long a node may take to list its uploads before it counts as unreachable.
-	rollCallPatience = 2 * time.Second
 	// holdBatch is the maximum number of content digests in one HoldContent request.
 	holdBatch = 1000
 )
@@ -158,7 +156,7 @@ type census struct {
 // commits in between then appears in at least one of the two lists.
 func (o *Objects) newCensus(ctx context.Context, members []Member, voters int) (*census, error) {
 	c := &census{Objects: o, reachable: map[string]bool{}, need: (voters-1)/2 + 1, copies: map[digest]int{}}
-	rollCall, cancel := context.WithTimeout(ctx, rollCallPatience)
+	rollCall, cancel := context.WithTimeout(ctx, o.cfg.Timing.Duration(liveness.Call))
 	defer cancel()
 	all := digests{}
 	var mu sync.Mutex

@@ -26,6 +26,7 @@ import (
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/sched"
 	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
 )
@@ -47,6 +48,8 @@ type Config struct {
 	// View returns a View that contains every write acknowledged before the call.
 	View   func(context.Context) (*state.View, error)
 	Logger *slog.Logger
+	// Timing determines how long other nodes may take. It may be nil.
+	Timing liveness.Source
 }
 
 // Member is a node of the cluster.

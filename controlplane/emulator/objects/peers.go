@@ -10,12 +10,12 @@ import (
 	"io/fs"
 	"os"
 	"strings"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/netx"
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
@@ -24,9 +24,6 @@ import (
 const (
 	// chunk is the size of each message in a content transfer.
 	chunk = 256 << 10
-	// silence is how long a node may send nothing before a transfer is given up. A transfer that
-	// progresses has no time limit.
-	silence = 5 * time.Second
 )
 
 var errSilent = errors.New("the node stopped responding")
@@ -107,7 +104,7 @@ func (o *Objects) copyTo(ctx context.Context, to Member, d digest) error {
 		return err
 	}
 	defer file.Close()
-	ctx, cancel := netx.WhileHeard(ctx, silence, netx.HeardOf(to.Conn), errSilent)
+	ctx, cancel := netx.WhileHeard(ctx, o.cfg.Timing.Duration(liveness.PatientRead), netx.HeardOf(to.Conn), errSilent)
 	defer cancel()
 	stream, err := clusterv1.NewPeerClient(to.Conn).SaveContent(ctx)
 	if err != nil {
@@ -132,7 +129,7 @@ func (o *Objects) copyTo(ctx context.Context, to Member, d digest) error {
 // copyFrom downloads the content file with the digest d from another node. If the download is intact, it
 // replaces this node's copy.
 func (o *Objects) copyFrom(ctx context.Context, from Member, d digest) error {
-	ctx, cancel := netx.WhileHeard(ctx, silence, netx.HeardOf(from.Conn), errSilent)
+	ctx, cancel := netx.WhileHeard(ctx, o.cfg.Timing.Duration(liveness.PatientRead), netx.HeardOf(from.Conn), errSilent)
 	defer cancel()
 	stream, err := clusterv1.NewPeerClient(from.Conn).ReadContent(ctx, &clusterv1.ReadContentRequest{Sha256: d[:]})
 	if err == nil {

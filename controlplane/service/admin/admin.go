@@ -28,6 +28,7 @@ import (
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dnsprop/propagation"
 	"github.com/posternhq/postern/internal/display/condition"
+	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/sched"
 	"github.com/posternhq/postern/internal/vpc/flow"
@@ -107,6 +108,10 @@ type Config struct {
 	EditedSince func(v *state.View, api *statev1.Record, deploymentID string) bool
 	// CompareAccess compares who may call a stage now with who could call it if it served another deployment. It may be nil.
 	CompareAccess func(v *state.View, api *statev1.Record, stage, deploymentID string) (*adminv1.AccessComparison, error)
+	// Timing determines how long other nodes may take. It may be nil.
+	Timing liveness.Source
+	// LeadershipChanged returns a channel that is closed at the next change of the leader. It may be nil.
+	LeadershipChanged func() <-chan struct{}
 }
 
 type server struct {
@@ -145,12 +150,6 @@ func (a *server) leaderConn() (grpc.ClientConnInterface, error) {
 	return a.cfg.Peer(address)
 }
 
-// statusPatience is how long a follower waits for the leader to send the cluster's status. After that, the
-// follower returns its own status, because Status must work even in an unhealthy cluster. The timer
-// restarts whenever data arrives, since the status of thousands of edges can take longer than this over a
-// slow link.
-const statusPatience = 2 * time.Second
-
 var errSilentLeader = errors.New("the leader stopped sending")
 
 // Status returns the cluster's status as the leader sees it. Without a leader, it returns what this node
@@ -169,13 +168,8 @@ func (a *server) Status(ctx context.Context, req *adminv1.StatusRequest) (*admin
 }
 
 func (a *server) status(ctx context.Context, req *adminv1.StatusRequest) (*adminv1.StatusResponse, error) {
-	conn, err := a.leaderConn()
-	if err == nil && conn != nil {
-		asked, cancel := netx.WhileHeard(ctx, statusPatience, netx.HeardOf(conn), errSilentLeader)
-		defer cancel()
-		if answer, err := adminv1.NewAdminClient(conn).Status(asked, req); err == nil {
-			return answer, nil
-		}
+	if answer := a.statusOfLeader(ctx, req); answer != nil {
+		return answer, nil
 	}
 	v := a.cfg.Cluster.StaleView()
 	s := &adminv1.StatusResponse{Index: v.Index()}
@@ -191,6 +185,29 @@ func (a *server) status(ctx context.Context, req *adminv1.StatusRequest) (*admin
 		markUnknown(s)
 	}
 	return s, nil
+}
+
+// statusOfLeader returns nil if this node leads, or if the leader is silent or is replaced. Only silence counts, because the
+// status of thousands of edges can take long over a slow link.
+func (a *server) statusOfLeader(ctx context.Context, req *adminv1.StatusRequest) *adminv1.StatusResponse {
+	conn, err := a.leaderConn()
+	if err != nil || conn == nil {
+		return nil
+	}
+	ctx, cancel := netx.WhileHeard(ctx, a.cfg.Timing.Duration(liveness.Status), netx.HeardOf(conn), errSilentLeader)
+	defer cancel()
+	if a.cfg.LeadershipChanged != nil {
+		changed := a.cfg.LeadershipChanged()
+		go func() {
+			select {
+			case <-changed:
+				cancel()
+			case <-ctx.Done():
+			}
+		}()
+	}
+	answer, _ := adminv1.NewAdminClient(conn).Status(ctx, req)
+	return answer
 }
 
 // describeCluster adds the nodes, the DNS clock and the cluster's problems to a status.
@@ -243,9 +260,6 @@ func withoutExplainedNodes(refused []*syncv1.RefusedProcess, nodes []*adminv1.No
 	return slices.DeleteFunc(refused, func(r *syncv1.RefusedProcess) bool { return explained[r.GetId()] })
 }
 
-// electionPatience limits how long Wait looks for a new leader.
-const electionPatience = 10 * time.Second
-
 // Wait waits until the edges and DNS servers have applied a version. It runs on the leader, and other nodes
 // forward the stream. It retries during a change of leader, because that is when clients need it most.
 func (a *server) Wait(req *adminv1.WaitRequest, stream grpc.ServerStreamingServer[adminv1.WaitResponse]) error {
@@ -267,7 +281,7 @@ func (a *server) Wait(req *adminv1.WaitRequest, stream grpc.ServerStreamingServe
 		}
 		lost := time.Now()
 		for !a.leaderKnown() {
-			if time.Since(lost) > electionPatience {
+			if time.Since(lost) > a.cfg.Timing.Duration(liveness.Recovery) {
 				return err
 			}
 			if !sched.Sleep(ctx, 50*time.Millisecond) {
@@ -339,7 +353,7 @@ func (a *server) waitOnce(req *adminv1.WaitRequest, stream grpc.ServerStreamingS
 		}
 		index = v.Index()
 	}
-	ctx, limit := newWaitLimit(ctx, time.Duration(req.GetTimeoutMs())*time.Millisecond)
+	ctx, limit := newWaitLimit(ctx, time.Duration(req.GetTimeoutMs())*time.Millisecond, a.cfg.Timing.Duration(liveness.Read))
 	defer limit.release()
 	result, err := a.cfg.Places.Wait(ctx, index, kinds, func(progress *adminv1.WaitResponse) {
 		limit.enforce()

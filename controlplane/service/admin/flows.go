@@ -15,6 +15,7 @@ import (
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/aws/servicehost"
+	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/outage"
 	"github.com/posternhq/postern/internal/vpc/flow"
 	"github.com/posternhq/postern/internal/vpc/topology"
@@ -23,8 +24,6 @@ import (
 )
 
 const (
-	// listFlowsTimeout limits how long ListFlows waits for the other nodes.
-	listFlowsTimeout = 2 * time.Second
 	// maxFlowWindow keeps the conversion of a window to a Duration from overflowing.
 	maxFlowWindow = 10 * 365 * 24 * time.Hour
 	maxReporterID = 64
@@ -39,7 +38,7 @@ func (a *server) ListFlows(ctx context.Context, req *adminv1.ListFlowsRequest) (
 	if req.GetLocal() || a.cfg.OtherNodes == nil {
 		return flow.Merge(a.cfg.Flows.List(within, a.cfg.Now())), nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, listFlowsTimeout)
+	ctx, cancel := context.WithTimeout(ctx, a.cfg.Timing.Duration(liveness.Call))
 	defer cancel()
 	addresses, err := a.cfg.OtherNodes(ctx)
 	if err != nil {

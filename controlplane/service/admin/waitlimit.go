@@ -5,9 +5,6 @@ import (
 	"time"
 )
 
-// firstLookPatience is how long the leader may exceed a caller's timeout to confirm its leadership.
-const firstLookPatience = 2 * time.Second
-
 // waitLimit ends a wait at the caller's timeout, but not before the leader has looked at the places once. A short
 // timeout would otherwise interrupt the confirmation of the leadership, and a healthy cluster would seem to have no leader.
 type waitLimit struct {
@@ -17,7 +14,8 @@ type waitLimit struct {
 }
 
 // newWaitLimit returns a context whose cause is context.DeadlineExceeded when the time is up. A timeout of 0 means none.
-func newWaitLimit(ctx context.Context, timeout time.Duration) (context.Context, waitLimit) {
+// The leader may take firstLookPatience to confirm its leadership, even if the timeout is shorter.
+func newWaitLimit(ctx context.Context, timeout, firstLookPatience time.Duration) (context.Context, waitLimit) {
 	if timeout <= 0 {
 		return ctx, waitLimit{enforce: func() {}, release: func() {}}
 	}

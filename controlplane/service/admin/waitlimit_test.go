@@ -9,6 +9,7 @@ import (
 )
 
 func TestWaitLimit(t *testing.T) {
+	const firstLookPatience = 2 * time.Second
 	const short = 50 * time.Millisecond
 	for _, c := range []struct {
 		name                     string
@@ -21,7 +22,7 @@ func TestWaitLimit(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
-			ctx, limit := newWaitLimit(t.Context(), c.timeout)
+			ctx, limit := newWaitLimit(t.Context(), c.timeout, firstLookPatience)
 			defer limit.release()
 			defer time.AfterFunc(c.firstLook, limit.enforce).Stop()
 			<-ctx.Done()

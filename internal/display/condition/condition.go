@@ -10,7 +10,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/posternhq/postern/internal/clock"
 	"github.com/posternhq/postern/internal/display/progress"
 	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/fault"
@@ -149,7 +151,7 @@ func LeaderAmong(nodes []*adminv1.Node) string {
 
 // OfNode interprets the status of a node. leader is "" if the cluster has none.
 func OfNode(n *adminv1.Node, leader string, broken BrokenLinks) Member {
-	problems := []string{n.GetProblem(), n.GetDivergence(), MissingContent(n), broken.At(n.GetId()).String()}
+	problems := []string{n.GetProblem(), n.GetDivergence(), MissingContent(n), Slowness(n), WrongClock(n), broken.At(n.GetId()).String()}
 	m := Member{
 		Name:       n.GetId(),
 		Role:       fault.Node,
@@ -178,6 +180,30 @@ func MissingContent(n *adminv1.Node) string {
 	}
 	files := wording.Counted(int(n.GetMissingContent()), "file")
 	return "content of objects or functions is missing or damaged (" + files + ")"
+}
+
+// Slowness describes a node that responds slowly. It returns "" for any other node.
+func Slowness(n *adminv1.Node) string {
+	if n.GetSlowRoundTripMs() == 0 {
+		return ""
+	}
+	return fmt.Sprintf("it is slow: a round trip takes %d ms", n.GetSlowRoundTripMs())
+}
+
+// SlowestRoundTrip returns the round trip of the slowest node, or 0 if no node is slow.
+func SlowestRoundTrip(s *adminv1.StatusResponse) (slowest time.Duration) {
+	for _, n := range s.GetNodes() {
+		slowest = max(slowest, time.Duration(n.GetSlowRoundTripMs())*time.Millisecond)
+	}
+	return slowest
+}
+
+// WrongClock describes a node's clock if that is wrong, and otherwise returns "".
+func WrongClock(n *adminv1.Node) string {
+	if n.GetClockOffsetMs() == 0 {
+		return ""
+	}
+	return "its clock is " + clock.DescribeOffset(time.Duration(n.GetClockOffsetMs())*time.Millisecond) + " the other nodes"
 }
 
 // KnowsPlaces reports whether a status comes from a leader, and so contains the states of the places.

@@ -245,7 +245,11 @@ type Node struct {
 	// Identifies some problems for programs: "cannot-commit" or "other-cluster". Older nodes do not set it.
 	ProblemCause string `protobuf:"bytes,10,opt,name=problem_cause,json=problemCause,proto3" json:"problem_cause,omitempty"`
 	// The ids of the nodes that are known to run, but that this node cannot call.
-	CannotReach   []string `protobuf:"bytes,20,rep,name=cannot_reach,json=cannotReach,proto3" json:"cannot_reach,omitempty"`
+	CannotReach []string `protobuf:"bytes,20,rep,name=cannot_reach,json=cannotReach,proto3" json:"cannot_reach,omitempty"`
+	// The round trip from the reporting node. It is set only if it is slow for the nodes' heartbeat timeout.
+	SlowRoundTripMs int64 `protobuf:"varint,21,opt,name=slow_round_trip_ms,json=slowRoundTripMs,proto3" json:"slow_round_trip_ms,omitempty"`
+	// How far the node's clock is ahead of the majority's, or behind it if negative. It is set only if the clock is wrong.
+	ClockOffsetMs int64 `protobuf:"varint,22,opt,name=clock_offset_ms,json=clockOffsetMs,proto3" json:"clock_offset_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -355,6 +359,20 @@ func (x *Node) GetCannotReach() []string {
 		return x.CannotReach
 	}
 	return nil
+}
+
+func (x *Node) GetSlowRoundTripMs() int64 {
+	if x != nil {
+		return x.SlowRoundTripMs
+	}
+	return 0
+}
+
+func (x *Node) GetClockOffsetMs() int64 {
+	if x != nil {
+		return x.ClockOffsetMs
+	}
+	return 0
 }
 
 type Place struct {
@@ -8740,7 +8758,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\rStatusRequest\x12!\n" +
 	"\fvisible_only\x18\x01 \x01(\bR\vvisibleOnly\x12\x1f\n" +
 	"\vplaces_only\x18\x02 \x01(\bR\n" +
-	"placesOnly\"\xe3\x02\n" +
+	"placesOnly\"\xb8\x03\n" +
 	"\x04Node\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x12\n" +
@@ -8756,7 +8774,9 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"last_known\x18\t \x01(\v2\x1b.postern.admin.v1.LastKnownR\tlastKnown\x12#\n" +
 	"\rproblem_cause\x18\n" +
 	" \x01(\tR\fproblemCause\x12!\n" +
-	"\fcannot_reach\x18\x14 \x03(\tR\vcannotReach\"\xd1\x04\n" +
+	"\fcannot_reach\x18\x14 \x03(\tR\vcannotReach\x12+\n" +
+	"\x12slow_round_trip_ms\x18\x15 \x01(\x03R\x0fslowRoundTripMs\x12&\n" +
+	"\x0fclock_offset_ms\x18\x16 \x01(\x03R\rclockOffsetMs\"\xd1\x04\n" +
 	"\x05Place\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x0e\n" +

@@ -2409,8 +2409,10 @@ func (x *PingRequest) GetReport() *LinkReport {
 }
 
 type PingResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Report        *LinkReport            `protobuf:"bytes,1,opt,name=report,proto3" json:"report,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Report *LinkReport            `protobuf:"bytes,1,opt,name=report,proto3" json:"report,omitempty"`
+	// The reading of the node's own wall clock. Releases before 1.4.0 do not set it.
+	ClockUnixNano int64 `protobuf:"varint,2,opt,name=clock_unix_nano,json=clockUnixNano,proto3" json:"clock_unix_nano,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2450,6 +2452,13 @@ func (x *PingResponse) GetReport() *LinkReport {
 		return x.Report
 	}
 	return nil
+}
+
+func (x *PingResponse) GetClockUnixNano() int64 {
+	if x != nil {
+		return x.ClockUnixNano
+	}
+	return 0
 }
 
 type ProgressRequest struct {
@@ -2849,9 +2858,10 @@ const file_postern_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x12\x14\n" +
 	"\x05leads\x18\x04 \x01(\bR\x05leads\"E\n" +
 	"\vPingRequest\x126\n" +
-	"\x06report\x18\x01 \x01(\v2\x1e.postern.cluster.v1.LinkReportR\x06report\"F\n" +
+	"\x06report\x18\x01 \x01(\v2\x1e.postern.cluster.v1.LinkReportR\x06report\"n\n" +
 	"\fPingResponse\x126\n" +
-	"\x06report\x18\x01 \x01(\v2\x1e.postern.cluster.v1.LinkReportR\x06report\"\x11\n" +
+	"\x06report\x18\x01 \x01(\v2\x1e.postern.cluster.v1.LinkReportR\x06report\x12&\n" +
+	"\x0fclock_unix_nano\x18\x02 \x01(\x03R\rclockUnixNano\"\x11\n" +
 	"\x0fProgressRequest\"\x9a\x03\n" +
 	"\x10ProgressResponse\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12\x18\n" +

@@ -1772,9 +1772,12 @@ type Current struct {
 	// The number of edges that share the rate limits of APIs, or 0 if unknown.
 	Edges uint32 `protobuf:"varint,4,opt,name=edges,proto3" json:"edges,omitempty"`
 	// The addresses of the cluster's nodes. If the list is empty, the previous list still applies.
-	Nodes         []string `protobuf:"bytes,210,rep,name=nodes,proto3" json:"nodes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Nodes []string `protobuf:"bytes,210,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	// The node's heartbeat timeout, and the time on which the nodes agree. Releases before 1.4.0 set neither.
+	HeartbeatTimeoutMs int64 `protobuf:"varint,211,opt,name=heartbeat_timeout_ms,json=heartbeatTimeoutMs,proto3" json:"heartbeat_timeout_ms,omitempty"`
+	ClockUnixNano      int64 `protobuf:"varint,212,opt,name=clock_unix_nano,json=clockUnixNano,proto3" json:"clock_unix_nano,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Current) Reset() {
@@ -1840,6 +1843,20 @@ func (x *Current) GetNodes() []string {
 		return x.Nodes
 	}
 	return nil
+}
+
+func (x *Current) GetHeartbeatTimeoutMs() int64 {
+	if x != nil {
+		return x.HeartbeatTimeoutMs
+	}
+	return 0
+}
+
+func (x *Current) GetClockUnixNano() int64 {
+	if x != nil {
+		return x.ClockUnixNano
+	}
+	return 0
 }
 
 // Recorded confirms that the usage report with this run and sequence is committed. The client then
@@ -2693,13 +2710,15 @@ const file_postern_sync_v1_sync_proto_rawDesc = "" +
 	"\bResource\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\x12\x12\n" +
-	"\x04body\x18\x03 \x01(\fR\x04body\"y\n" +
+	"\x04body\x18\x03 \x01(\fR\x04body\"\xd5\x01\n" +
 	"\aCurrent\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04echo\x18\x02 \x01(\x04R\x04echo\x12\x17\n" +
 	"\acut_off\x18\x03 \x01(\bR\x06cutOff\x12\x14\n" +
 	"\x05edges\x18\x04 \x01(\rR\x05edges\x12\x15\n" +
-	"\x05nodes\x18\xd2\x01 \x03(\tR\x05nodes\"8\n" +
+	"\x05nodes\x18\xd2\x01 \x03(\tR\x05nodes\x121\n" +
+	"\x14heartbeat_timeout_ms\x18\xd3\x01 \x01(\x03R\x12heartbeatTimeoutMs\x12'\n" +
+	"\x0fclock_unix_nano\x18\xd4\x01 \x01(\x03R\rclockUnixNano\"8\n" +
 	"\bRecorded\x12\x10\n" +
 	"\x03run\x18\x01 \x01(\tR\x03run\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\";\n" +
