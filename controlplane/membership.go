@@ -143,8 +143,10 @@ func (s *Server) membersByReachability(ctx context.Context) []objectMember {
 	for _, p := range peers {
 		m := objectMember{ID: p.ID, Voter: p.Voter}
 		if p.ID != s.node.ID() {
-			var err error
-			if m.Conn, err = s.peers.Conn(p.Address); err != nil {
+			var err, bulkErr error
+			m.Conn, err = s.peers.Conn(p.Address)
+			m.BulkConn, bulkErr = s.peers.BulkConn(p.Address)
+			if err != nil || bulkErr != nil {
 				// Return no members rather than some: a majority computed from a partial list would be too
 				// small.
 				return nil

@@ -185,6 +185,7 @@ func New(cfg Config) (*Server, error) {
 		Timing:     s.node.Timing,
 		Blocked:    func() error { return clusterErrorToStatus(s.node.WritesBlockedError()) },
 		Peer:       s.peers.Conn,
+		BulkPeer:   s.peers.BulkConn,
 		CutOff:     s.contact.lost.Load,
 		Authorize:  s.guard.Authorize,
 		Validate:   constraint.Validate,

@@ -112,10 +112,18 @@ func (s *Server) reasonToGiveUp(deadline time.Time) error {
 	return nil
 }
 
+func (s *Server) isBulk(req proto.Message) bool {
+	return s.cfg.BulkPeer != nil && proto.Size(req) > streamPartBytes
+}
+
 // peer returns the connection to a node. It returns nil if the node is unreachable, in which case nothing
 // was sent.
-func (s *Server) peer(ctx context.Context, address string) grpc.ClientConnInterface {
-	conn, err := s.cfg.Peer(address)
+func (s *Server) peer(ctx context.Context, address string, req proto.Message) grpc.ClientConnInterface {
+	connect := s.cfg.Peer
+	if s.isBulk(req) {
+		connect = s.cfg.BulkPeer
+	}
+	conn, err := connect(address)
 	if err != nil {
 		return nil
 	}
@@ -167,7 +175,7 @@ func (s *Server) attempt(
 	if address == "" {
 		return nil, false, ErrNotLeader
 	}
-	conn := s.peer(ctx, address)
+	conn := s.peer(ctx, address, req.(proto.Message))
 	if conn == nil {
 		// The leader is unreachable. Return ErrNotLeader so that the caller retries, because another node
 		// may be elected soon.
@@ -208,7 +216,9 @@ func (s *Server) invokeUnary(
 	if len(header[headerOnce]) > 0 {
 		delete(header, headerOnce)
 		s.knowOnce.Store(address, true)
-		s.openStream(address, conn)
+		if !s.isBulk(req.(proto.Message)) {
+			s.openStream(address, conn)
+		}
 	}
 	if err != nil && errors.Is(context.Cause(ctx), errSuperseded) {
 		return header, errSuperseded

@@ -13,7 +13,7 @@ import (
 	"github.com/posternhq/postern/internal/channel"
 )
 
-// Peers keeps one connection to each other node, made on first use.
+// Peers keeps two connections to each other node, made on first use: one for bulk data, and one for all other calls.
 type Peers struct {
 	// Dial connects to a node. If it is nil, the host's network is used. It must be set before the first
 	// use.
@@ -23,28 +23,43 @@ type Peers struct {
 	creds   credentials.TransportCredentials
 
 	mu    sync.Mutex
-	conns map[string]*channel.Conn
+	conns map[route]*channel.Conn
+}
+
+type route struct {
+	address string
+	isBulk  bool
 }
 
 // NewPeers returns Peers that dial with these credentials.
 func NewPeers(creds credentials.TransportCredentials) *Peers {
-	return &Peers{creds: creds, conns: map[string]*channel.Conn{}}
+	return &Peers{creds: creds, conns: map[route]*channel.Conn{}}
 }
 
 // Conn returns the connection to the node at address ("host:port"). It does not
 // wait for the node: a call on the connection fails if it can't be reached. The
 // connection is shared, so its users can't close it.
 func (p *Peers) Conn(address string) (grpc.ClientConnInterface, error) {
+	return p.connect(route{address: address})
+}
+
+// BulkConn is like Conn, for transfers. A call waits behind all bytes that are queued on its connection, which can take
+// many seconds on a slow link.
+func (p *Peers) BulkConn(address string) (grpc.ClientConnInterface, error) {
+	return p.connect(route{address: address, isBulk: true})
+}
+
+func (p *Peers) connect(to route) (grpc.ClientConnInterface, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if c := p.conns[address]; c != nil {
+	if c := p.conns[to]; c != nil {
 		return shared{c}, nil
 	}
-	c, err := channel.Between(p.Dial, address, p.creds, p.Options...)
+	c, err := channel.Between(p.Dial, to.address, p.creds, p.Options...)
 	if err != nil {
 		return nil, err
 	}
-	p.conns[address] = c
+	p.conns[to] = c
 	return shared{c}, nil
 }
 
@@ -89,6 +104,6 @@ func (p *Peers) Close() error {
 	for _, c := range p.conns {
 		errs = append(errs, c.Close())
 	}
-	p.conns = map[string]*channel.Conn{}
+	p.conns = map[route]*channel.Conn{}
 	return errors.Join(errs...)
 }

@@ -61,6 +61,8 @@ type Config struct {
 	Blocked func() error
 	// Peer returns a connection to another node. It is expected to cache connections.
 	Peer func(address string) (grpc.ClientConnInterface, error)
+	// BulkPeer replaces Peer for large requests, such as the code of a function. It may be nil.
+	BulkPeer func(address string) (grpc.ClientConnInterface, error)
 	// CutOff reports whether this node has lost the contact with the leader. Calls
 	// that need the leader then fail at once, so that their callers can use another
 	// node. If it is nil, they always wait for a leader.

@@ -58,6 +58,15 @@ type Member struct {
 	Voter bool
 	// Conn reaches the node. It is nil for this node.
 	Conn grpc.ClientConnInterface
+	// BulkConn, if it is not nil, carries the content, so that no other call waits behind a transfer.
+	BulkConn grpc.ClientConnInterface
+}
+
+func (m Member) contentConn() grpc.ClientConnInterface {
+	if m.BulkConn != nil {
+		return m.BulkConn
+	}
+	return m.Conn
 }
 
 // Objects is the object store of one node.
