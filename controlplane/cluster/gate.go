@@ -9,6 +9,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -60,7 +61,7 @@ func (g *gatedStreamLayer) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if tracked, err := g.trackConn(c, true); err == nil {
+		if tracked, err := g.trackConn(c, ""); err == nil {
 			return tracked, nil
 		}
 	}
@@ -80,7 +81,7 @@ func (g *gatedStreamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (n
 	if err != nil {
 		return nil, err
 	}
-	tracked, err := g.trackConn(c, false)
+	tracked, err := g.trackConn(c, to)
 	if err != nil {
 		return nil, err
 	}
@@ -111,8 +112,10 @@ func (g *gatedStreamLayer) Close() error { return g.inner.Close() }
 // Addr implements raft.StreamLayer.
 func (g *gatedStreamLayer) Addr() net.Addr { return g.address }
 
-func (g *gatedStreamLayer) trackConn(c net.Conn, accepted bool) (*gatedConn, error) {
-	gc := &gatedConn{Conn: c, gate: g, accepted: accepted}
+// trackConn registers a connection. target is empty for an accepted connection.
+func (g *gatedStreamLayer) trackConn(c net.Conn, target raft.ServerAddress) (*gatedConn, error) {
+	accepted := target == ""
+	gc := &gatedConn{Conn: c, gate: g, accepted: accepted, target: target, openedAt: time.Now()}
 	g.mu.Lock()
 	shut := g.shut
 	if !shut {
@@ -153,6 +156,22 @@ func (g *gatedStreamLayer) close() {
 	}
 }
 
+// retire closes the dialed connections that a function selects. Raft's pool has no way to remove them, so they fail with
+// errReconnect when they are next used.
+func (g *gatedStreamLayer) retire(selects func(*gatedConn) bool) {
+	g.mu.Lock()
+	conns := slices.Collect(maps.Keys(g.conns))
+	g.mu.Unlock()
+	conns = slices.DeleteFunc(conns, func(c *gatedConn) bool { return c.accepted || !selects(c) })
+	// Mark all connections first, because an interrupted request takes the next one at once.
+	for _, c := range conns {
+		c.isRetired.Store(true)
+	}
+	for _, c := range conns {
+		_ = c.Close()
+	}
+}
+
 // waitForHandlers blocks until all requests from peers have been handled. The caller must shut the gate first.
 //
 // Call waitForHandlers before closing the log. Raft may still be handling a heartbeat after its Shutdown has returned,
@@ -164,6 +183,12 @@ type gatedConn struct {
 	net.Conn
 	gate     *gatedStreamLayer
 	accepted bool
+	// target is the "id@address" of a dialed connection.
+	target    raft.ServerAddress
+	openedAt  time.Time
+	isRetired atomic.Bool
+	// isIdle is true on a dialed connection from a response until the next request.
+	isIdle atomic.Bool
 	// session is nil until the handshake is complete.
 	session *session
 	// receiving is true on an accepted connection from the first byte of a request until its response.
@@ -192,6 +217,11 @@ const (
 	requestIdleTimeout = 8 * time.Second
 )
 
+func (c *gatedConn) peerID() raft.ServerID {
+	id, _ := splitDialTarget(c.target)
+	return raft.ServerID(id)
+}
+
 // SetDeadline is called by raft at the start of an exchange. Raft's deadline for log entries does not
 // depend on their size, so gatedConn extends the deadline as long as the transfer makes progress.
 func (c *gatedConn) SetDeadline(t time.Time) error {
@@ -203,6 +233,10 @@ func (c *gatedConn) SetDeadline(t time.Time) error {
 
 // Write extends the deadline with each part that is written.
 func (c *gatedConn) Write(b []byte) (n int, err error) {
+	if c.isRetired.Load() {
+		return 0, errReconnect
+	}
+	c.isIdle.Store(false)
 	if c.accepted {
 		c.receiving = false
 	} else if err := c.gate.admission.checkSession(c.session); err != nil {
@@ -244,6 +278,7 @@ func (c *gatedConn) Read(b []byte) (int, error) {
 	if err := c.extendReadDeadline(); err != nil {
 		return 0, err
 	}
+	defer c.isIdle.Store(true)
 	return c.Conn.Read(b)
 }
 

@@ -24,8 +24,9 @@ const (
 	greetingHandshake = 2
 )
 
-// errReconnect is returned for a connection that was opened before the cluster had its ID. Nothing was sent on it.
-var errReconnect = errors.New("the connection predates the cluster's ID")
+// errReconnect is returned for a connection that was retired, or opened before the cluster had its ID. No complete request
+// was sent on it.
+var errReconnect = errors.New("the connection must be replaced")
 
 // errWrongTarget is wrapped when a connection reaches another node than the dialing node expects.
 var errWrongTarget = errors.New("the connection is misdirected")

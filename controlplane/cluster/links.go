@@ -196,6 +196,7 @@ func (n *Node) runPingLoop(ctx context.Context, t *transport) {
 	for {
 		members := n.members()
 		n.links.prune(members)
+		n.closeObsoleteConnections()
 		for _, s := range members {
 			if n.isSelf(s.ID) {
 				continue

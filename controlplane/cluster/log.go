@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// maxAppendEntries is the number of entries that raft reads for one message to a follower. The transport sends
-// only as many as fit into maxAppendBytes, so reading more would be wasted.
+// maxAppendEntries is the number of entries that raft reads for one message to a follower. The transport adds or
+// removes entries until the message has maxAppendBytes, so reading more large entries would be wasted.
 const maxAppendEntries = 16
 
 // entryOverhead is added to the size of each log entry when the log is measured in bytes, so that a large

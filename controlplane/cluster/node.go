@@ -224,6 +224,9 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	}), n.isReplicatingTo, n.stateAndTerm, n.lastIndex)
 	t.preempt = n.cfg.Preempt
 	t.holdBack = n.holdBackDemotion
+	t.log = bounded
+	t.retire = n.gate.retire
+	t.timing = n.Timing
 	changes := make(chan bool, 16)
 	rc := n.cfg.raftConfig(logger)
 	rc.LocalID = raft.ServerID(n.RaftID())

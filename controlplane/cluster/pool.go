@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/posternhq/postern/internal/liveness"
 )
 
 // poolSize is the number of idle raft connections that a node keeps to each peer. A leader can use that many at once: for
@@ -33,14 +35,39 @@ func (t *transport) fillPool(peer raft.Server) error {
 func (t *transport) RequestVote(
 	id raft.ServerID, to raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
 ) error {
-	return skipBrokenConnections(func() error { return t.NetworkTransport.RequestVote(id, to, req, resp) })
+	return t.askVoter(id, func() error { return t.NetworkTransport.RequestVote(id, to, req, resp) })
 }
 
 // RequestPreVote implements raft.WithPreVote.
 func (t *transport) RequestPreVote(
 	id raft.ServerID, to raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
 ) error {
-	return skipBrokenConnections(func() error { return t.NetworkTransport.RequestPreVote(id, to, req, resp) })
+	return t.askVoter(id, func() error { return t.NetworkTransport.RequestPreVote(id, to, req, resp) })
+}
+
+// askVoter sends a request for a vote. If the response is late, it replaces all standing connections to the voter, because a
+// firewall that has forgotten them drops their packets, and each of them would cost a full timeout.
+func (t *transport) askVoter(id raft.ServerID, send func() error) error {
+	began := time.Now()
+	late := time.AfterFunc(t.timing.Duration(standingConnectionLimit), func() {
+		t.retire(func(c *gatedConn) bool { return c.peerID() == id && c.openedAt.Before(began) })
+	})
+	err := skipBrokenConnections(send)
+	if wasLate := !late.Stop(); wasLate && err != nil {
+		return skipBrokenConnections(send)
+	}
+	return err
+}
+
+// standingConnectionLimit is short enough for a second attempt within the same election.
+var standingConnectionLimit = liveness.Limit{Heartbeats: 0.25, RoundTrips: 2}
+
+// closeObsoleteConnections closes the idle connections to former members, and to former addresses of members.
+func (n *Node) closeObsoleteConnections() {
+	n.gate.retire(func(c *gatedConn) bool {
+		current, _ := addressProvider{n}.ServerAddr(c.peerID())
+		return c.isIdle.Load() && c.target != current
+	})
 }
 
 // skipBrokenConnections repeats an idempotent request that has failed without a timeout. A pooled connection breaks unnoticed

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/posternhq/postern/internal/liveness"
 )
 
 // transport wraps raft's network transport and adds three things.
@@ -19,7 +21,7 @@ import (
 // entries only after up to 10 s, but heartbeats after half a heartbeat timeout, so a returning peer catches
 // up sooner this way.
 //
-// It limits the size of messages in bytes.
+// It fills and limits messages by their size in bytes.
 type transport struct {
 	*raft.NetworkTransport
 	// isReplicatingTo reports whether this node, as far as it knows, leads the term and
@@ -33,6 +35,11 @@ type transport struct {
 	preempt func()
 	// holdBack is Node.holdBackDemotion, or nil.
 	holdBack func(raft.ServerID, raft.ServerAddress, *raft.AppendEntriesRequest) error
+	// log supplies further entries for a message. It may be nil.
+	log raft.LogStore
+	// retire is gatedStreamLayer.retire.
+	retire func(selects func(*gatedConn) bool)
+	timing liveness.Source
 	// requests carries the requests that the inbox has checked.
 	requests chan raft.RPC
 
@@ -70,6 +77,7 @@ func newTransport(
 		isReplicatingTo:  replicating,
 		stateAndTerm:     stateAndTerm,
 		lastIndex:        lastIndex,
+		retire:           func(func(*gatedConn) bool) {},
 		requests:         make(chan raft.RPC),
 		contacts:         make(map[raft.ServerID]contact),
 		down:             make(map[raft.ServerID]chan struct{}),
@@ -98,6 +106,32 @@ func (t *transport) DecodePeer(encoded []byte) raft.ServerAddress {
 // maxAppendBytes limits the total size of the entries in one message, unless a single entry is larger.
 // Heartbeats share the link, so a message must not occupy even a slow link for long.
 const maxAppendBytes = 1 << 20
+
+// addFollowingEntries fills a request that raft has ended at maxAppendEntries. Only one request is in flight, so a distant
+// follower would otherwise receive just that many entries for each round trip.
+func (t *transport) addFollowingEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest) {
+	if t.log == nil || len(req.Entries) < maxAppendEntries {
+		return
+	}
+	entries, size := req.Entries, 0
+	for _, entry := range entries {
+		size += entryBytes(entry)
+	}
+	last := t.lastIndex()
+	for next := entries[len(entries)-1].Index + 1; next <= last && size < maxAppendBytes; next++ {
+		entry := &raft.Log{}
+		if t.log.GetLog(next, entry) != nil {
+			// Raft handles the error when it builds the next request.
+			break
+		}
+		entries = append(entries, entry)
+		size += entryBytes(entry)
+	}
+	// Another leader may have replaced the end of the log meanwhile.
+	if t.isReplicatingTo(req.Term, id, to) {
+		req.Entries = entries
+	}
+}
 
 // limitEntriesSize removes the entries beyond maxAppendBytes. Raft looks at the request to see
 // which entries were sent, and continues after them.
@@ -134,6 +168,7 @@ func (t *transport) AppendEntries(
 		if err := t.waitForPeerUp(id, to, req.Term); err != nil {
 			return err
 		}
+		t.addFollowingEntries(id, to, req)
 		if t.announcesRemoval(id, to, req) {
 			return errNotReplicating
 		}
@@ -150,6 +185,10 @@ func (t *transport) AppendEntries(
 	// Each attempt discards one pooled connection.
 	for errors.Is(err, errReconnect) {
 		err = t.NetworkTransport.AppendEntries(id, to, req, resp)
+	}
+	if err != nil && time.Since(sent) >= minTransportTimeout {
+		// The other pooled connections would probably time out too, one after another.
+		t.retire(func(c *gatedConn) bool { return c.peerID() == id && c.isIdle.Load() })
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
