@@ -111,8 +111,8 @@ func (s *Server) joinCluster(ctx context.Context) error {
 	}
 }
 
-// removalCheckInterval is how often a node without a leader asks whether it was removed.
-const removalCheckInterval = time.Second
+// removalCheckInterval is how often a node that misses heartbeats asks whether it was removed.
+const removalCheckInterval = 250 * time.Millisecond
 
 // joinAndWatchForRemoval joins the cluster, and then keeps checking that this node is still a member. If the node has been
 // removed, it returns an error, which stops the node.

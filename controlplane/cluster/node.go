@@ -85,6 +85,9 @@ type Node struct {
 	failed chan error
 	// stopped is closed when Run returns.
 	stopped chan struct{}
+	// removed is closed by markRemoved, when the node has learned of its removal.
+	removed     chan struct{}
+	markRemoved func()
 }
 
 // leadership records who led the cluster when this node last checked. Its channel changed is closed when
@@ -132,6 +135,8 @@ func New(cfg Config) (*Node, error) {
 		stopped:    make(chan struct{}),
 	}
 	n.membershipSem = make(chan struct{}, 1)
+	n.removed = make(chan struct{})
+	n.markRemoved = sync.OnceFunc(func() { close(n.removed) })
 	n.admission = newAdmission(id, clusterID, n.hasLog, n.members, cfg.Logger)
 	n.gate = newGatedStreamLayer(cfg.Stream, n.admission, cfg.Address)
 	n.fsm = &guardedFSM{FSM: fsm.New(n.store, n.onConfigurationCommitted), fail: n.failed, store: n.store}

@@ -167,6 +167,8 @@ func (n *Node) WaitIndex(ctx context.Context, index uint64) (*state.View, error)
 		case <-changed:
 		case <-n.stopped:
 			return nil, ErrStopped
+		case <-n.removed:
+			return nil, fmt.Errorf("node %s %w; use another node", n.cfg.ID, ErrRemoved)
 		case <-ctx.Done():
 			return nil, fmt.Errorf("waiting for index %d at %d: %w", index, n.store.View().Index(), ctx.Err())
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
@@ -63,11 +64,15 @@ func (s *PeerServer) IsMember(ctx context.Context, req *clusterv1.IsMemberReques
 }
 
 // CheckNotRemoved returns an error if the cluster has removed this node. Raft does not notify a removed node:
-// its leader just falls silent, as if the network had failed. A node without a leader therefore asks the
+// its leader just falls silent, as if the network had failed. A node that misses heartbeats therefore asks the
 // other nodes. The removal is recorded in the node's directory, so that the node cannot rejoin by itself.
 func (n *Node) CheckNotRemoved(ctx context.Context) error {
 	r := n.raft.Load()
-	if id, _ := n.Leader(); r == nil || id != "" || r.LastIndex() == 0 || n.cfg.PeerConn == nil {
+	if r == nil || r.LastIndex() == 0 || n.cfg.PeerConn == nil {
+		return nil
+	}
+	// Do not wait for the heartbeat timeout. A removed node would stay ready until then, although no read can succeed on it.
+	if id, _ := n.Leader(); n.IsLeader() || id != "" && time.Since(r.LastContact()) < n.cfg.HeartbeatTimeout/3 {
 		return nil
 	}
 	addresses := map[string]bool{}
@@ -87,6 +92,7 @@ func (n *Node) CheckNotRemoved(ctx context.Context) error {
 		answer, err := clusterv1.NewPeerClient(conn).IsMember(asking, &clusterv1.IsMemberRequest{Id: n.RaftID()})
 		cancel()
 		if err == nil && !answer.GetMember() {
+			n.markRemoved()
 			return errors.Join(n.removedError(), n.identity.setRemoved())
 		}
 	}

@@ -2,8 +2,11 @@ package admin
 
 import (
 	"context"
+	"time"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/internal/liveness"
+	"github.com/posternhq/postern/internal/sched"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -66,10 +69,28 @@ func (peersRemoveCmd) Help() string {
 }
 
 func (c *peersRemoveCmd) Run(ctx context.Context, g *cli.Globals) error {
-	if _, err := cli.Call(
-		ctx, &c.Client, adminv1.AdminClient.RemovePeer, &adminv1.RemovePeerRequest{Id: c.ID, Force: c.Force},
-	); err != nil {
+	var err error
+	tryOtherNodes(ctx, func() bool {
+		_, err = cli.Call(ctx, &c.Client, adminv1.AdminClient.RemovePeer, &adminv1.RemovePeerRequest{Id: c.ID, Force: c.Force})
+		return !liveness.IsUnavailable(err)
+	})
+	if err != nil {
 		return err
 	}
 	return g.Done("node %s removed", c.ID)
+}
+
+const (
+	maxNodeAttempts = 4
+	nodeRetryDelay  = time.Second
+)
+
+// tryOtherNodes repeats an attempt, which must open a new connection, a few times until its result is final. Behind a load
+// balancer, a connection can lead to a node that has just been removed.
+func tryOtherNodes(ctx context.Context, attempt func() (isFinal bool)) {
+	for n := 1; ; n++ {
+		if attempt() || n == maxNodeAttempts || !sched.Sleep(ctx, nodeRetryDelay) {
+			return
+		}
+	}
 }

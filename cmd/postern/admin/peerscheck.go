@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -42,26 +41,13 @@ func (c *peersCheckCmd) Run(ctx context.Context, g *cli.Globals) error {
 	return g.Done("every voter will keep running")
 }
 
-// maxListAttempts limits how often the check asks for the voters, and listRetryDelay separates the attempts.
-const (
-	maxListAttempts = 4
-	listRetryDelay  = time.Second
-)
-
-// listPeers asks for the members of the cluster, each time over a new connection. Behind a load balancer, a connection
-// can lead to a node that has just been removed, and that will never answer.
-func (c *peersCheckCmd) listPeers(ctx context.Context) (*adminv1.ListPeersResponse, error) {
-	for attempt := 1; ; attempt++ {
-		response, err := cli.Call(ctx, &c.Client, adminv1.AdminClient.ListPeers, &adminv1.ListPeersRequest{})
-		if err == nil || c.stopsNoNode() || attempt == maxListAttempts {
-			return response, err
-		}
-		select {
-		case <-ctx.Done():
-			return nil, err
-		case <-time.After(listRetryDelay):
-		}
-	}
+// listPeers asks for the members of the cluster.
+func (c *peersCheckCmd) listPeers(ctx context.Context) (response *adminv1.ListPeersResponse, err error) {
+	tryOtherNodes(ctx, func() bool {
+		response, err = cli.Call(ctx, &c.Client, adminv1.AdminClient.ListPeers, &adminv1.ListPeersRequest{})
+		return err == nil || c.stopsNoNode()
+	})
+	return response, err
 }
 
 func (c *peersCheckCmd) stopsNoNode() bool {
