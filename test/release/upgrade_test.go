@@ -36,8 +36,9 @@ const (
 	anonymous = "94930147a83e41416d56b84daacb87a36685cdc6"
 	// In the release named plainIDs, a node's Raft ID is always its name.
 	plainIDs = "432ae5b6a3dad4dc0fdfaca77b2539dabad1f4c5"
-	// In the release named latest, a joining node gets its vote before it has caught up.
-	latest = "398195d8a2f36d731f197454f6305ae65e094654"
+	// In the release named earlyVotes, a joining node gets its vote before it has caught up.
+	earlyVotes = "398195d8a2f36d731f197454f6305ae65e094654"
+	latest     = "abae037bb141018ba5ebaac588cc6845c081765f"
 )
 
 var earlierReleases = flag.Bool("earlier-releases", false, "upgrade from the releases before the latest, instead of the latest")
@@ -68,6 +69,7 @@ func TestUpgrade(t *testing.T) {
 	t.Run("hashes", func(t *testing.T) { upgrade(t, hashes, true) })
 	t.Run("anonymous", func(t *testing.T) { upgrade(t, anonymous, true) })
 	t.Run("plainIDs", func(t *testing.T) { upgrade(t, plainIDs, true) })
+	t.Run("earlyVotes", func(t *testing.T) { upgrade(t, earlyVotes, true) })
 	t.Run("latest", func(t *testing.T) { upgrade(t, latest, true) })
 }
 
@@ -90,7 +92,7 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 	if commit == anonymous {
 		t.Run("signed", func(t *testing.T) { checkSignedCalls(t, old, current) })
 	}
-	hasClusterID := commit == plainIDs || commit == latest
+	hasClusterID := commit == plainIDs || commit == earlyVotes || commit == latest
 	if hasClusterID {
 		t.Run("replaced", func(t *testing.T) { checkReplacementDuringUpgrade(t, commit, old, current) })
 	}
@@ -163,7 +165,7 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 			if err := clusters.StartAll(ctx, p); err != nil {
 				t.Fatal(err)
 			}
-			if commit == latest && i == len(binaries)-1 && p == c.Nodes[0] {
+			if (commit == earlyVotes || commit == latest) && i == len(binaries)-1 && p == c.Nodes[0] {
 				// Only the first node is upgraded, so one node joins a leader of each release.
 				joinUnderLeader(ctx, t, c, "n4", current, c.Nodes[1])
 				joinUnderLeader(ctx, t, c, "n5", current, c.Nodes[0])
