@@ -171,11 +171,23 @@ chaos: build ## all experiments on real processes, some minutes; CHAOS="-sim 1" 
 calibrate: ## the lab's figures, real and simulated, beside an independent client's; CALIBRATE="-only disk" runs some cases
 	$(GO) test -count=1 -v -timeout 20m -run TestCalibrate ./test/calibrate -real $(CALIBRATE)
 
+# RELEASED holds the image and the chart of the latest recorded release.
+RELEASED = bin/released/$(firstword $(shell tail -n 1 test/release/testdata/releases.txt))
+
+bin/released/%/image.tar:
+	rm -rf $(@D)
+	git clone --quiet --no-checkout . $(@D)/_tree
+	git -C $(@D)/_tree checkout --quiet --detach $*
+	$(MAKE) -C $(@D)/_tree packages PLATFORMS=linux/amd64 PROFILE=off
+	mv $(@D)/_tree/deploy/helm/postern $(@D)/chart
+	mv $(@D)/_tree/bin/packages/*.image.tar $@
+	rm -rf $(@D)/_tree
+
 .PHONY: kubernetes
-kubernetes: ## the Helm chart under load, on a real Kubernetes in its own namespaces; needs root and .ci/install-kubernetes
+kubernetes: $(RELEASED)/image.tar ## the Helm chart under load, on a real Kubernetes in its own namespaces; needs root and .ci/install-kubernetes
 	$(MAKE) packages PLATFORMS=linux/amd64 PROFILE=off
 	$(GO) test -c -o bin/kubernetes.test ./test/kubernetes
-	test/hosts/kubernetes bin/kubernetes.test -test.v -test.timeout 15m -image bin/packages/*.image.tar
+	test/hosts/kubernetes bin/kubernetes.test -test.v -test.timeout 25m -released $(RELEASED) -image bin/packages/*.image.tar
 
 .PHONY: upgrades
 upgrades: ## build each earlier release, and upgrade a cluster of it under load; `make test-slow` does so for the latest

@@ -17,9 +17,14 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/apigateway"
+
+	"github.com/posternhq/postern/internal/buildinfo"
 )
 
-var image = flag.String("image", "", "run the scenario with this image archive of make packages")
+var (
+	image    = flag.String("image", "", "run the scenario with this image archive of make packages")
+	released = flag.String("released", "", "begin with the image.tar and the chart of an earlier release in this directory")
+)
 
 const (
 	chart        = "deploy/helm/postern"
@@ -58,17 +63,20 @@ func TestChart(t *testing.T) {
 		run  func(*testing.T)
 	}{
 		{"install", s.install},
+		{"call from a pod", s.callFromPod},
+		{"upgrade", s.underLoad(graceful, upgrade)},
 		{"authentication", s.checkAuthentication},
 		{"metrics and budgets", s.checkMetricsAndBudgets},
-		{"call from a pod", s.callFromPod},
 		{"revoke access", s.revoke},
 		{"renew credentials", s.renewCredentials},
 		{"delete the leader", s.underLoad(graceful, deleteLeader)},
 		{"kill the leader", s.underLoad(abrupt, killLeader)},
 		{"replace a volume", s.underLoad(graceful, replaceVolume)},
-		{"upgrade", s.underLoad(withSlowCalls, upgrade)},
+		{"reconfigure", s.underLoad(withSlowCalls, reconfigure)},
 		{"scale the edges", s.underLoad(graceful, s.scaleEdges)},
+		{"grow to five nodes", s.underLoad(graceful, growToFive)},
 		{"guard the voters", guardVoters},
+		{"return to three nodes", s.underLoad(abrupt, returnToThree)},
 		{"back up", s.backUp},
 		{"restore", s.restore},
 		{"secrets", s.checkSecrets},
@@ -95,7 +103,7 @@ func (s *scenario) httpClient(keepAlive bool) *http.Client {
 	}
 }
 
-func installCommand() []string {
+func installCommand(chart string) []string {
 	// No CronJob may run by its schedule during the test.
 	never := fmt.Sprintf("0 0 1 %d *", time.Now().AddDate(0, 6, 0).Month())
 	return []string{
@@ -107,12 +115,14 @@ func installCommand() []string {
 }
 
 func (s *scenario) install(t *testing.T) {
+	// Both archives also have the tag latest, which the second import takes over.
+	run(t, "ctr", "images", "import", *released+"/image.tar")
 	run(t, "ctr", "images", "import", *image)
 	kubectl(t, "create", "namespace", "postern")
 	kubectl(t, "label", "namespace", "postern", "pod-security.kubernetes.io/enforce=restricted")
 	_, err := try(backupClaim+"---"+slowService, "kubectl", "create", "-f", "-")
 	check(t, err)
-	run(t, installCommand()...)
+	run(t, installCommand(*released+"/chart")...)
 
 	s.secrets = map[string]map[string][]byte{}
 	for _, role := range []string{"node", "edge", "dns", "client"} {
@@ -227,19 +237,39 @@ func (s *scenario) scaleEdges(t *testing.T) {
 	settle(t, 2)
 }
 
-// upgrade replaces every pod by choosing the image's other tag. It also swaps the endpoints, so that old and new edges
+// upgrade moves from the earlier release to this chart and its image.
+func upgrade(t *testing.T) {
+	current := "postern:" + buildinfo.Version
+	if slices.Contains(pods(t, "node", ".spec.containers[0].image"), current) {
+		t.Fatalf("the nodes already run %s, want an earlier release", current)
+	}
+	helmUpgrade(t)
+	settle(t, 2)
+	checkImages(t, current)
+}
+
+func helmUpgrade(t *testing.T, flags ...string) {
+	t.Helper()
+	run(t, append([]string{"helm", "upgrade", "postern", chart, "-n", "postern", "--wait", "--reset-then-reuse-values"}, flags...)...)
+	kubectl(t, "rollout", "status", "statefulset/postern-node")
+}
+
+// reconfigure replaces every pod by choosing the image's other tag. It also swaps the endpoints, so that old and new edges
 // serve each endpoint on different ports. The later steps run with the chart's optional objects, and with edges and DNS
 // servers that keep serving without a control plane.
-func upgrade(t *testing.T) {
-	run(t, "helm", "upgrade", "postern", chart, "-n", "postern", "--wait", "--reset-then-reuse-values",
-		"--set", "image.tag=latest", "--set", "endpoints={"+otherAddress+","+mainAddress+"}",
+func reconfigure(t *testing.T) {
+	helmUpgrade(t, "--set", "image.tag=latest", "--set", "endpoints={"+otherAddress+","+mainAddress+"}",
 		"--set", "withoutControlPlane=serve,networkPolicy.enabled=true,node.admissionPolicy=always,commonLabels.team=a")
-	kubectl(t, "rollout", "status", "statefulset/postern-node")
 	settle(t, 2)
+	checkImages(t, "postern:latest")
+}
+
+func checkImages(t *testing.T, want string) {
+	t.Helper()
 	for _, role := range []string{"node", "edge", "dns"} {
 		got := slices.Compact(pods(t, role, ".spec.containers[0].image"))
-		if !slices.Equal(got, []string{"postern:latest"}) {
-			t.Errorf("the images of the %s pods are %v, want only postern:latest", role, got)
+		if !slices.Equal(got, []string{want}) {
+			t.Errorf("the images of the %s pods are %v, want only %s", role, got, want)
 		}
 	}
 }

@@ -92,16 +92,16 @@ type clusterStatus struct {
 	Places []struct{ ID, Kind, State string }
 }
 
-// healthy returns an error unless three nodes vote, all places are ready, and exactly the given edges are registered.
-func (s clusterStatus) healthy(edges []string) error {
+// healthy returns an error unless that many nodes vote, all places are ready, and exactly the given edges are registered.
+func (s clusterStatus) healthy(nodes int, edges []string) error {
 	voters := 0
 	for _, node := range s.Nodes {
 		if node.Reachable && node.Problem == "" && (node.Role == "leader" || node.Role == "follower") {
 			voters++
 		}
 	}
-	if voters != 3 || len(s.Nodes) != 3 {
-		return fmt.Errorf("the nodes are %+v, want three healthy voters", s.Nodes)
+	if voters != nodes || len(s.Nodes) != nodes {
+		return fmt.Errorf("the nodes are %+v, want %d healthy voters", s.Nodes, nodes)
 	}
 	var registered []string
 	for _, place := range s.Places {
@@ -119,12 +119,17 @@ func (s clusterStatus) healthy(edges []string) error {
 	return nil
 }
 
-// settle waits until Kubernetes and Postern agree on a healthy cluster with that many edges, and returns the leader.
+// settle waits until Kubernetes and Postern agree on a healthy cluster of three nodes and that many edges, and returns the leader.
 func settle(t *testing.T, edges int) string {
+	t.Helper()
+	return settleNodes(t, 3, edges)
+}
+
+func settleNodes(t *testing.T, nodes, edges int) string {
 	t.Helper()
 	var status clusterStatus
 	eventually(t, func() error {
-		for role, want := range map[string]int{"node": 3, "edge": edges, "dns": 2} {
+		for role, want := range map[string]int{"node": nodes, "edge": edges, "dns": 2} {
 			ready := pods(t, role, ".status.containerStatuses[0].ready")
 			if len(ready) != want || slices.Contains(ready, "false") {
 				return fmt.Errorf("the readiness of the %s pods is %v, want %d ready pods", role, ready, want)
@@ -136,7 +141,7 @@ func settle(t *testing.T, edges int) string {
 		}
 		status = clusterStatus{}
 		check(t, json.Unmarshal([]byte(out), &status))
-		return status.healthy(pods(t, "edge", ".metadata.name"))
+		return status.healthy(nodes, pods(t, "edge", ".metadata.name"))
 	})
 	run(t, inPod("/postern", "wait", "--latest", "--timeout", "2m")...)
 	return status.Leader

@@ -34,7 +34,7 @@ func (s *scenario) restore(t *testing.T) {
 	run(t, "helm", "uninstall", "postern", "-n", "postern", "--cascade", "foreground", "--wait")
 	kubectl(t, "delete", "pvc", "-l", "app.kubernetes.io/instance=postern,app.kubernetes.io/component=node")
 	// The shorter drainSeconds only saves time.
-	run(t, append(installCommand(), "--set", "restore.file=latest.snapshot,drainSeconds=1")...)
+	run(t, append(installCommand(chart), "--set", "restore.file=latest.snapshot,drainSeconds=1")...)
 	run(t, "helm", "upgrade", "postern", chart, "-n", "postern", "--reset-then-reuse-values", "--wait", "--set", "restore.file=")
 
 	var listed struct{ Places []struct{ ID string } }
