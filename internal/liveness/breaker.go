@@ -46,7 +46,7 @@ func Ask[T any](ctx context.Context, b *Breaker, timeout time.Duration, call fun
 		defer cancel()
 		began := time.Now()
 		response, err = call(ctx)
-		return response, IsUnavailable(err) && time.Since(began) > quickFailure, err
+		return response, IsUnavailable(err) && time.Since(began) > min(quickFailure, timeout/2), err
 	}
 	response, hasStalled, err := attempt(ctx)
 	if hasStalled && b.isOpen.CompareAndSwap(false, true) {

@@ -78,17 +78,12 @@ func (p *Proxy) dialTarget(ctx context.Context, d connectRequest) (net.Conn, err
 	if err != nil {
 		return nil, &failure{failUser, err}
 	}
-	asked := time.Now()
-	place, err := p.currentPlacement(ctx, where, asked)
-	if err != nil {
-		return nil, newFailure(failGeneral, "place client %s: %w", where, err)
-	}
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-	defer cancel()
-	addrs, err := p.lookupHost(ctx, place, d.host)
+	place, addrs, err := p.placeAndResolve(ctx, where, d)
 	if err != nil {
 		return nil, err
 	}
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
 	var last error
 	for _, a := range addrs {
 		to, ok := place.dialAddress(netip.AddrPortFrom(a, d.port))
@@ -126,6 +121,34 @@ func (p *Proxy) dialTarget(ctx context.Context, d connectRequest) (net.Conn, err
 		last = &failure{dialKind(err), fmt.Errorf("connect to %s from %s: %w", d.host, where, err)}
 	}
 	return nil, last
+}
+
+// placeAndResolve returns the network configuration of a proxy client, and the addresses of the host that it has requested.
+func (p *Proxy) placeAndResolve(ctx context.Context, where Where, d connectRequest) (Placement, []netip.Addr, error) {
+	asked := time.Now()
+	refresh := func(addrs []netip.Addr) (place Placement, err error) {
+		if d.port == portHTTPS && isAPIName(normalizeName(d.host)) {
+			place, err = p.placementForAPI(ctx, where, asked, addrs...)
+		} else {
+			place, err = p.currentPlacement(ctx, where, asked)
+		}
+		if err != nil {
+			err = newFailure(failGeneral, "place client %s: %w", where, err)
+		}
+		return place, err
+	}
+	place, err := refresh(nil)
+	if err != nil {
+		return place, nil, err
+	}
+	resolving, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	addrs, err := p.lookupHost(resolving, place, d.host)
+	if err == nil {
+		// This costs nothing if the first refresh has succeeded.
+		place, err = refresh(addrs)
+	}
+	return place, addrs, err
 }
 
 // networkFor returns the network through which to dial a client's targets: the cluster's proxy if the cluster

@@ -19,35 +19,14 @@ const (
 	dnsTimeout    = 10 * time.Second
 )
 
-// A VPC's resolver on AWS is always available, but Postern's is down briefly when its process restarts. So
-// a query whose connection is refused or broken is retried for resolverRetryTimeout. If a DNS server is silent
-// for resolverTurn, the next server is tried, if there is one.
-const (
-	resolverRetryTimeout = 2 * time.Second
-	resolverPause        = 20 * time.Millisecond
-	resolverTurn         = time.Second
-)
-
 // queryDNS answers a query from the client-side cache, if there is one, or the
 // client's resolver. Over "udp", the resolver may truncate its answer.
 func (p *Proxy) queryDNS(ctx context.Context, network string, place Placement, query []byte) (response []byte, err error) {
 	p.logLookup(query)
 	finish := p.recordLookup(place, query)
 	defer func() { finish(response) }()
-	// Query from the client's address, since the answer depends on the source.
 	exchange := func() ([]byte, error) {
-		for began := time.Now(); ; {
-			response, err := p.queryResolversInTurn(ctx, network, place, query)
-			if err == nil || time.Since(began) >= p.resolverRetryTimeout {
-				return response, err
-			}
-			if kind := dialKind(err); kind != failRefused && kind != failUnreachable {
-				return nil, err
-			}
-			if !sched.Sleep(ctx, resolverPause) {
-				return nil, err
-			}
-		}
+		return place.queryResolver(ctx, p.networkFor(place), network, p.resolverRetryTimeout, query)
 	}
 	if p.cfg.Cache == nil {
 		return exchange()
@@ -57,22 +36,18 @@ func (p *Proxy) queryDNS(ctx context.Context, network string, place Placement, q
 	return p.answers.lookupOrExchange(ctx, place.Resolver.Addr().String()+" "+place.LocalAddr.String(), query, exchange)
 }
 
-// queryResolversInTurn asks the client's DNS servers, each once, until one answers.
-func (p *Proxy) queryResolversInTurn(ctx context.Context, network string, place Placement, query []byte) (response []byte, err error) {
-	ask := func(ctx context.Context, server netip.AddrPort) ([]byte, error) {
-		return exchangeDNS(ctx, query, func(ctx context.Context) (net.Conn, error) { return p.dialResolver(ctx, network, place, server) })
+// queryResolver sends a query to the client's DNS servers. It uses the client's address, on which the answer depends.
+func (p *Placement) queryResolver(
+	ctx context.Context, via netx.Network, network string, retryFor time.Duration, query []byte,
+) ([]byte, error) {
+	var opts []netx.Option
+	if p.LocalAddr.IsValid() {
+		opts = append(opts, netx.From(p.LocalAddr))
 	}
-	servers := append([]netip.AddrPort{place.Resolver}, place.Fallbacks...)
-	last := len(servers) - 1
-	for _, server := range servers[:last] {
-		turn, cancel := context.WithTimeout(ctx, resolverTurn)
-		response, err = ask(turn, server)
-		cancel()
-		if err == nil || ctx.Err() != nil {
-			return response, err
-		}
-	}
-	return ask(ctx, servers[last])
+	servers := append([]netip.AddrPort{p.Resolver}, p.Fallbacks...)
+	return AskServers(ctx, sched.Goroutines{}, retryFor, servers, func(ctx context.Context, server netip.AddrPort) ([]byte, error) {
+		return exchangeDNS(ctx, query, func(ctx context.Context) (net.Conn, error) { return via.Dial(ctx, network, server.String(), opts...) })
+	})
 }
 
 // exchangeDNS sends a DNS query on a new connection and returns the answer. It chooses the TCP or UDP message
@@ -85,8 +60,7 @@ func exchangeDNS(ctx context.Context, query []byte, dial func(context.Context) (
 		return nil, err
 	}
 	defer conn.Close()
-	deadline, _ := ctx.Deadline()
-	conn.SetDeadline(deadline)
+	defer context.AfterFunc(ctx, func() { conn.SetDeadline(time.Now()) })()
 	if _, packets := conn.(net.PacketConn); !packets {
 		if err := writeMessage(conn, query); err != nil {
 			return nil, err
@@ -118,14 +92,6 @@ func writeMessage(w io.Writer, message []byte) error {
 	}
 	_, err := w.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(message))), message...))
 	return err
-}
-
-func (p *Proxy) dialResolver(ctx context.Context, network string, place Placement, server netip.AddrPort) (net.Conn, error) {
-	var opts []netx.Option
-	if place.LocalAddr.IsValid() {
-		opts = append(opts, netx.From(place.LocalAddr))
-	}
-	return p.networkFor(place).Dial(ctx, network, server.String(), opts...)
 }
 
 // resolverConn is the client's end of an in-memory connection to a DNS resolver (see Proxy.newResolverConn). If a

@@ -171,6 +171,13 @@ func (o *origins) recordResponse(response []byte) {
 	}
 }
 
+// isOfAPI reports whether an address came from the lookup of an API's own name.
+func (o *origins) isOfAPI(address netip.Addr) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.ContainsFunc(o.names[address], func(lookup origin) bool { return isAPIName(lookup.name) })
+}
+
 // nameOf returns the name for a new connection to an address, or "". Many APIs share one address, so connections get
 // the names in the order of their lookups.
 func (o *origins) nameOf(address netip.Addr) string {

@@ -162,6 +162,9 @@ func (p *Proxy) routeConnection(
 func (p *Proxy) placementForRouting(ctx context.Context, where Where, to netip.AddrPort) (Placement, error) {
 	address := to.Addr()
 	asked := time.Now()
+	if to.Port() == portHTTPS && p.origins.isOfAPI(address) {
+		return p.placementForAPI(ctx, where, asked, address)
+	}
 	if to.Port() == portHTTPS && (address.IsLoopback() || address.IsPrivate()) {
 		// This is probably an API call, which works only once the edges know the client.
 		return p.currentPlacement(ctx, where, asked)

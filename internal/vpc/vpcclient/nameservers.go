@@ -127,6 +127,7 @@ func (n *nameservers) startRelays(original netip.AddrPort) (*relays, error) {
 }
 
 func (n *nameservers) serveStreams(ln net.Listener, original netip.AddrPort) {
+	queries := make(chan struct{}, maxQueries)
 	slots := make(chan struct{}, maxQueries)
 	for {
 		conn, err := netx.Accept(ln)
@@ -136,17 +137,33 @@ func (n *nameservers) serveStreams(ln net.Listener, original netip.AddrPort) {
 		slots <- struct{}{}
 		go func() {
 			defer func() { <-slots }()
-			defer conn.Close()
-			defer context.AfterFunc(n.ctx, func() { conn.Close() })()
-			in := bufio.NewReader(conn)
-			for {
-				conn.SetDeadline(time.Now().Add(idleTimeout))
-				query, err := readMessage(in)
-				if err != nil || writeMessage(conn, n.answerOrServfail("tcp", original, query)) != nil {
-					return
-				}
-			}
+			n.serveStream(conn, original, queries)
 		}()
+	}
+}
+
+// serveStream answers the queries of a connection concurrently, because glibc sends those for A and AAAA together. slots limits
+// the queries of all connections.
+func (n *nameservers) serveStream(conn net.Conn, original netip.AddrPort, slots chan struct{}) {
+	defer conn.Close()
+	defer context.AfterFunc(n.ctx, func() { conn.Close() })()
+	var answering sync.WaitGroup
+	defer answering.Wait()
+	in := bufio.NewReader(conn)
+	for {
+		conn.SetDeadline(time.Now().Add(idleTimeout))
+		query, err := readMessage(in)
+		if err != nil {
+			return
+		}
+		slots <- struct{}{}
+		answering.Go(func() {
+			defer func() { <-slots }()
+			// A message is a single Write, so two responses do not mix.
+			if writeMessage(conn, n.answerOrServfail("tcp", original, query)) != nil {
+				conn.Close()
+			}
+		})
 	}
 }
 
@@ -198,7 +215,7 @@ func (n *nameservers) resolveQuery(network string, original netip.AddrPort, quer
 	if n.proxy.cfg.Services != nil {
 		return n.resolveWithServices(network, original, query)
 	}
-	place, err := n.proxy.placementSince(n.ctx, n.where, time.Now().Add(-placementMaxAge))
+	place, err := n.proxy.quickPlacement(n.ctx, n.where, time.Now().Add(-placementMaxAge))
 	if err != nil {
 		return nil, newFailure(failGeneral, "place client %s: %w", n.where, err)
 	}
@@ -221,7 +238,7 @@ func (n *nameservers) resolveWithServices(network string, original netip.AddrPor
 		return nil, newFailure(failNoName, "resolve %s: a Resolver rule could forward the query out of the cluster", name)
 	}
 	var response []byte
-	place, err := n.proxy.placementOrLastKnown(n.ctx, n.where, time.Now().Add(-placementMaxAge))
+	place, err := n.proxy.quickPlacement(n.ctx, n.where, time.Now().Add(-placementMaxAge))
 	if err == nil {
 		response, err = n.querySimulatedResolver(network, place.withNameserver(original.Addr()), query)
 	}

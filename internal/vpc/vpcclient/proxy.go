@@ -114,7 +114,7 @@ func New(cfg Config) (*Proxy, error) {
 		cfg:                  cfg,
 		log:                  cfg.Logger.With("component", "vpcclient"),
 		answers:              answerCache{cache: cfg.Cache},
-		resolverRetryTimeout: resolverRetryTimeout,
+		resolverRetryTimeout: ResolverRetryTimeout,
 		slots:                make(chan struct{}, maxConns),
 		placements:           map[string]cachedPlacement{},
 		reportedFailures:     map[failureKey]bool{},

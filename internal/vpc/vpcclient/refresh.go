@@ -4,11 +4,15 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"net/netip"
+	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/posternhq/postern/internal/aws/servicehost"
 	"github.com/posternhq/postern/internal/liveness"
 )
 
@@ -16,15 +20,21 @@ import (
 // The last known Placement is then used, just as a real host keeps its address during such an outage.
 const refreshTimeout = time.Second
 
+// quickRefreshTimeout replaces refreshTimeout where an older Placement gives the same result, as it does for the address of a
+// resolver or of a known endpoint. A slow control plane would otherwise slow down calls that do not depend on it.
+const quickRefreshTimeout = 50 * time.Millisecond
+
 var errLeaderless = status.Error(codes.Unavailable, "the control plane has no leader")
 
 type cachedPlacement struct {
 	Placement
 	// at is when this network configuration was requested from the control plane.
 	at time.Time
-	// breaker is shared by the successive placements of one client, whose probes thus keep the placement recent.
-	breaker *liveness.Breaker
+	// breakers is shared by the successive placements of one client, whose probes thus keep the placement recent.
+	breakers *breakers
 }
+
+type breakers struct{ normal, quick liveness.Breaker }
 
 // Remember caches a client's network configuration that the caller has already fetched from the control
 // plane. The proxy then knows which addresses belong to the simulated network, even if the control plane
@@ -44,7 +54,7 @@ func (p *Proxy) lastKnownPlacement(w Where) (last cachedPlacement, isKnown bool)
 func (p *Proxy) storePlacement(w Where, place Placement, at time.Time) cachedPlacement {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	stored := cachedPlacement{place, at, cmp.Or(p.placements[w.String()].breaker, &liveness.Breaker{})}
+	stored := cachedPlacement{place, at, cmp.Or(p.placements[w.String()].breakers, &breakers{})}
 	maps.DeleteFunc(p.placements, func(_ string, old cachedPlacement) bool { return time.Since(old.at) >= placementRetention })
 	p.placements[w.String()] = stored
 	return stored
@@ -53,6 +63,32 @@ func (p *Proxy) storePlacement(w Where, place Placement, at time.Time) cachedPla
 // placementSince returns a network configuration that was requested at or after since, or the last known one if the
 // control plane is down or slow.
 func (p *Proxy) placementSince(ctx context.Context, w Where, since time.Time) (Placement, error) {
+	return p.refreshPlacement(ctx, w, since, refreshTimeout)
+}
+
+// quickPlacement is like placementSince, but hardly waits. See quickRefreshTimeout.
+func (p *Proxy) quickPlacement(ctx context.Context, w Where, since time.Time) (Placement, error) {
+	return p.refreshPlacement(ctx, w, since, quickRefreshTimeout)
+}
+
+// placementForAPI returns the network configuration for a connection to the addresses of an API's own name. Such an address
+// always leads to the edges, which apply the current rules themselves, so it is enough that the configuration has the address.
+func (p *Proxy) placementForAPI(ctx context.Context, w Where, asked time.Time, addresses ...netip.Addr) (Placement, error) {
+	place, err := p.quickPlacement(ctx, w, asked)
+	isNew := func(a netip.Addr) bool {
+		return !a.IsLoopback() && !(place.Assigned.Contains(a) && place.isVPCAddress(a))
+	}
+	if err != nil || slices.ContainsFunc(addresses, isNew) {
+		return p.currentPlacement(ctx, w, asked)
+	}
+	return place, nil
+}
+
+func isAPIName(name string) bool {
+	return servicehost.IsAWS(name) && strings.Contains(name, ".execute-api.")
+}
+
+func (p *Proxy) refreshPlacement(ctx context.Context, w Where, since time.Time, timeout time.Duration) (Placement, error) {
 	last, isKnown := p.lastKnownPlacement(w)
 	if !isKnown {
 		return p.fetchPlacement(ctx, w, since)
@@ -60,8 +96,12 @@ func (p *Proxy) placementSince(ctx context.Context, w Where, since time.Time) (P
 	if !last.at.Before(since) {
 		return last.Placement, nil
 	}
+	breaker := &last.breakers.normal
+	if timeout == quickRefreshTimeout {
+		breaker = &last.breakers.quick
+	}
 	// The wait outlasts an impatient client, so that the client's next attempt finds the breaker open.
-	place, err := liveness.Ask(context.WithoutCancel(ctx), last.breaker, refreshTimeout, func(ctx context.Context) (Placement, error) {
+	place, err := liveness.Ask(context.WithoutCancel(ctx), breaker, timeout, func(ctx context.Context) (Placement, error) {
 		place, err := p.fetchPlacement(ctx, w, time.Now())
 		if err == nil && place.isLeaderless {
 			err = errLeaderless
