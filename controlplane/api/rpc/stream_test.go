@@ -479,7 +479,7 @@ func TestStreamRefusesInvalidCalls(t *testing.T) {
 
 // sendRaw sends calls on a new stream, and returns the error of the stream or of its first result.
 func (l *streamLab) sendRaw(calls []*forwardingv1.Call) error {
-	stream, err := forwardingv1.NewForwardingClient(l.follower.peer(l.Context(), "a")).Write(l.Context())
+	stream, err := forwardingv1.NewForwardingClient(l.follower.peer(l.Context(), "a", nil)).Write(l.Context())
 	if err != nil {
 		return err
 	}

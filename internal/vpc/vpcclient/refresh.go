@@ -143,18 +143,15 @@ func (p *Proxy) fetchPlacement(ctx context.Context, w Where, since time.Time) (P
 		began := time.Now()
 		place, err := p.cfg.Resolve(ctx, w)
 		if err != nil {
-			return nil, err
+			return cachedPlacement{at: began}, err
 		}
 		return p.storePlacement(w, place, began), nil
 	}
 	for {
 		select {
 		case result := <-p.flight.DoChan(w.String(), resolve):
-			if result.Err != nil {
-				return Placement{}, result.Err
-			}
 			if fetched := result.Val.(cachedPlacement); !fetched.at.Before(since) {
-				return fetched.Placement, nil
+				return fetched.Placement, result.Err
 			}
 		case <-ctx.Done():
 			return Placement{}, ctx.Err()
