@@ -23,6 +23,8 @@ func guardVoters(t *testing.T) {
 	const cause = "without a running node: postern-node-3"
 	refused(t, cause, "helm", "upgrade", "postern", chart, "-n", "postern", "--reset-then-reuse-values", "--set", "node.replicas=3")
 	refused(t, cause, "helm", "rollback", "postern", "1", "-n", "postern", "--force-conflicts")
+	// The refusal leaves the release pending. Revision 4 is the one with five nodes.
+	run(t, "helm", "rollback", "postern", "4", "-n", "postern", "--force-conflicts")
 	// A revision of a chart without the check makes this change.
 	refused(t, "has not checked that every voter keeps its pod", "kubectl", "-n", "postern", "patch", "statefulset/postern-node",
 		"-p", `{"metadata": {"annotations": null}, "spec": {"replicas": 3}}`)
