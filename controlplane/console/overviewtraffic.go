@@ -108,7 +108,7 @@ func newTrafficChart(intervals []*edgev1.TrafficInterval, now time.Time) traffic
 // newTrafficBar stacks the requests of an interval. A bar of top requests has the height of the chart.
 // Failures and denials are at the bottom, where their heights are easy to compare.
 func newTrafficBar(in *edgev1.TrafficInterval, top float64) trafficBar {
-	bar := trafficBar{Title: fmt.Sprintf("%s UTC: %s, %d refused, %d failed",
+	bar := trafficBar{Title: fmt.Sprintf("%s UTC: %s, %d refused, %d with a server error",
 		time.Unix(in.GetStartUnix(), 0).UTC().Format(time.TimeOnly),
 		wording.Counted(int(in.GetRequests()), "request"), in.GetDenied(), in.GetFailed())}
 	y := float64(barsHeight)
