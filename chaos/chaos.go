@@ -108,14 +108,6 @@ type Result struct {
 	Recovery *application.Recovery
 }
 
-// JudgeRun computes the result of a finished run from its journal and the verdicts of the checkers.
-func JudgeRun(e *experiment.Experiment, journal *runner.Journal, judges *check.Checkers, cfg verdict.Config) *Result {
-	verdicts := judges.Verdicts()
-	cfg.Warnings = judges.Warnings()
-	cfg.StaleEdges = judges.StaleEdges()
-	return newResult(e, journal, verdicts, cfg)
-}
-
 func newResult(e *experiment.Experiment, journal *runner.Journal, verdicts []check.Verdict, cfg verdict.Config) *Result {
 	r := &Result{Journal: journal, Verdicts: verdicts}
 	r.Outcome = verdict.ComputeOutcome(e, journal, r.Verdicts, cfg)
@@ -229,8 +221,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	traffic.ForgetFailures(shown.measures.Calls.BackendFailures())
 	cfg.Judged.Traffic = traffic.Coverage(record.Epoch())
 	cfg.Judged.Traffic.Stalls = network.stalls
-	result := JudgeRun(cfg.Experiment, journal, observer.Checkers, cfg.Judged)
-	result.Summary = shown.measures.Summary(journal.FaultSteps())
+	result := observer.Judge(cfg.Experiment, journal, cfg.Judged)
 	stop()
 	shown.sendFinalReport(ctx, result)
 	page := shown.reportInput()
@@ -282,7 +273,7 @@ func runOnProcesses(ctx, asked context.Context, cfg Config, s clusterUnderTest, 
 		if err != nil {
 			return nil, err
 		}
-		sockets := &load.Sockets{Record: s.recorder, Members: s.Members, Roots: roots, EdgePort: s.EdgePort(), Shared: !cfg.Replay}
+		sockets := &load.Sockets{Record: s.recorder, Members: s.Members, Roots: roots, Shared: !cfg.Replay}
 		defer sockets.Close()
 		session.Load = load.Config{
 			Members:   s.Members,
@@ -292,6 +283,9 @@ func runOnProcesses(ctx, asked context.Context, cfg Config, s clusterUnderTest, 
 			Rate:      cfg.Rate,
 			Seed:      cfg.Seed,
 			Shared:    sockets.Shared,
+		}
+		if cfg.Judged.Drawn {
+			session.Load.Mix = load.HeavyMix
 		}
 	}
 	journal, err := session.Run(ctx, asked)

@@ -165,7 +165,7 @@ func awaitsEdges(t *testing.T, cluster string) {
 		t.Fatal(err)
 	}
 	poll.Until(t, "edge2 denies", func() bool { return time.Since(began) > experiment.TestedBound })
-	sockets := &load.Sockets{Record: record, Members: l.Members, Roots: roots, EdgePort: l.EdgePort()}
+	sockets := &load.Sockets{Record: record, Members: l.Members, Roots: roots}
 	defer sockets.Close()
 	if _, err := load.New(t.Context(), load.Config{Record: record, Members: l.Members, Transport: sockets, Mix: load.DefaultMix, Rate: 1}); err != nil {
 		t.Fatal(err)

@@ -49,7 +49,7 @@ func (o *Observer) Add(l history.Line) {
 // and must know which node or DNS server has responded.
 func concernsGuarantees(l history.Line) bool {
 	if l.ViaService {
-		return l.Target == history.Edges
+		return l.Target == history.Edges && !l.FailedInDNS
 	}
 	return l.Kind != history.UserRequest && l.Kind != history.Unseen && l.Kind != history.PathChange
 }

@@ -33,6 +33,11 @@ func (s Session) Run(ctx, asked context.Context) (*runner.Journal, error) {
 		return s.executeSteps(asked, nil)
 	}
 	s.Load.Record = s.Observer.recorder
+	for _, a := range s.Steps.Experiment.Activities() {
+		if p := a.Provider.Postern; p != nil {
+			s.Load.Probed = append(s.Load.Probed, p.Calls)
+		}
+	}
 	clients, err := load.New(ctx, s.Load)
 	if err != nil {
 		return nil, err

@@ -43,6 +43,22 @@ type Verdict struct {
 	Evidence []history.Line `json:"evidence,omitempty"`
 }
 
+// RestsOnTimeouts reports whether the verdict is a violation that shows only missing responses, which an overloaded machine can
+// cause as well. A wrong response is a violation on any machine.
+func (v Verdict) RestsOnTimeouts() bool {
+	if v.Result != Violated {
+		return false
+	}
+	switch v.Guarantee {
+	case 11, 16:
+		return true
+	case 6, 7, 10:
+		last := v.Evidence[len(v.Evidence)-1]
+		return last.Version == 0 && (last.Outcome == history.Failed || last.Outcome == history.Unknown)
+	}
+	return false
+}
+
 // Config contains the time limits of the checks.
 type Config struct {
 	// Converges is the time that every edge and DNS server may take to get the newest version after the

@@ -34,7 +34,8 @@ type warningCollector struct {
 	flips            []string
 	largestClockJump time.Duration
 	// edgesOnly is true if the final wait skipped the DNS servers.
-	edgesOnly bool
+	edgesOnly  bool
+	withoutDNS bool
 	// unserved contains the Unserved lines.
 	unserved []history.Line
 }
@@ -64,6 +65,8 @@ func (w *warningCollector) add(l history.Line) {
 		}
 	case history.Unserved:
 		w.unserved = append(w.unserved, l)
+	case history.WithoutDNS:
+		w.withoutDNS = true
 	case history.Others:
 		w.foreignWrites++
 	case history.Wait:
@@ -113,6 +116,10 @@ func (c *Checkers) Warnings() (out []string) {
 	if c.progress.unobserved {
 		out = append(out, "No write succeeded for a long time although a majority of the nodes was healthy, "+
 			"but the load sent too few writes to judge guarantee 16. Repeat the run with a higher --rate.")
+	}
+	if w.withoutDNS {
+		out = append(out, "The load's API calls bypassed DNS, because their endpoint had no private DNS yet. "+
+			"To include DNS, choose a faster DNS profile or a higher --dns-speed.")
 	}
 	if w.edgesOnly {
 		out = append(out, "DNS changes propagate slowly in this cluster, "+

@@ -8,6 +8,8 @@ const (
 	// Stale records that the edge Target has denied requests because it exceeded its staleness bound, which
 	// is Within.
 	Stale Kind = "stale"
+	// WithoutDNS records that the load calls its API at the addresses of the endpoint Key, and not by name.
+	WithoutDNS Kind = "without-dns"
 	// Unserved records that the VPC endpoint Key has a network interface in the availability zone Value,
 	// which no edge serves.
 	Unserved Kind = "unserved"

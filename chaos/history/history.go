@@ -185,6 +185,8 @@ type Line struct {
 	// ViaService is true if the request went to the address of a service, as a user's request would. Target is then Edges,
 	// Nodes or DNS.
 	ViaService bool `json:"via_service,omitempty"`
+	// FailedInDNS is true for an API call that failed because the lookup of its name failed, or used up most of its time.
+	FailedInDNS bool `json:"failed_in_dns,omitempty"`
 	// Version is the version in the response.
 	Version uint64 `json:"version,omitempty"`
 	// Term is the Raft term of a leader, or 0 if it is unknown.

@@ -93,9 +93,6 @@ func Open(dir string, record *history.Recorder) (*Lab, error) {
 	return l, l.reloadMembers()
 }
 
-// EdgePort returns the port on which edges listen at the addresses of VPC endpoints.
-func (l *Lab) EdgePort() int { return l.client.State.Addresses.EdgePort }
-
 // APIAddress returns the address at which any node responds.
 func (l *Lab) APIAddress() string { return l.client.State.Addresses.API }
 

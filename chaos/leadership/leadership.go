@@ -99,10 +99,6 @@ func (t *Tracker) Add(l history.Line) {
 	case history.Healed:
 		delete(t.processFaults, l.Key)
 	case history.Write:
-		if l.ViaService {
-			// Such a write can hang at one node while the other nodes commit.
-			return
-		}
 		t.writes = append(t.writes, write{offsetOf(l.Call), offsetOf(l.Return), l.Outcome == history.OK})
 		if t.writers == nil {
 			t.writers = map[string][]Offset{}

@@ -3,6 +3,7 @@ package load
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/posternhq/postern/chaos/history"
@@ -24,12 +25,15 @@ type Mix struct {
 	Retained int
 	// HasS3 is true if the nodes store objects.
 	HasS3 bool
-	// IsStaggered shifts each client by a random part of a tick.
-	IsStaggered bool
+	// Slowdown divides the pace of the clients that only check guarantees, so that they do not disturb the measurements.
+	Slowdown int
 }
 
 // DefaultMix suits real processes at about 20 ticks per second.
-var DefaultMix = Mix{Registers: 16, DeployTicks: 20, AssociateTicks: 15, SamplesPerTick: 1, HasS3: true}
+var DefaultMix = Mix{Registers: 4, DeployTicks: 20, AssociateTicks: 15, SamplesPerTick: 1, HasS3: true, Slowdown: 5}
+
+// HeavyMix searches for violations of the guarantees, at the expense of accurate times.
+var HeavyMix = Mix{Registers: 16, DeployTicks: 20, AssociateTicks: 15, SamplesPerTick: 1, HasS3: true, Slowdown: 1}
 
 // client repeatedly sends operations to one target.
 type client struct {
@@ -39,6 +43,8 @@ type client struct {
 	every, delay time.Duration
 	// isScattered delays each operation by a random part of every.
 	isScattered bool
+	// keepsPhase exempts the client from the random shift of its start, because it must keep step with other clients.
+	keepsPhase bool
 	// isService is true if the target is the address of a service, and not one process.
 	isService bool
 	// do performs the operation number n. It receives a copy of the client with a random source of its own.
@@ -61,31 +67,45 @@ func (l *Load) sampleInterval() time.Duration {
 	return min(tick, max(tick/time.Duration(l.cfg.Mix.SamplesPerTick), fineInterval))
 }
 
+// slowdown returns Mix.Slowdown, but keeps a request per second for the checkers. A low rate leaves the machine room anyway.
+func (l *Load) slowdown() int { return max(min(l.cfg.Mix.Slowdown, int(l.cfg.Rate)), 1) }
+
+// slowdownOf is like slowdown, but returns 1 if a probe measures the process.
+func (l *Load) slowdownOf(m Member) int {
+	if slices.Contains(l.cfg.Probed, m.Name) {
+		return 1
+	}
+	return l.slowdown()
+}
+
 // clientsOf returns the clients that are reserved for one process. Those that add to the cluster's state act rarely.
 func (l *Load) clientsOf(m Member) (all []client) {
 	mix := l.cfg.Mix
+	deployEvery := l.ticks(mix.DeployTicks)
+	checkTicks := func(n int) time.Duration { return l.ticks(n * l.slowdown()) }
 	if m.API != "" {
 		all = append(all,
 			// If writes kept step with the requests to edges, no request would show what happens right after a commit.
-			client{name: "writer", do: l.writeRandomRegister, every: l.ticks(1), isScattered: true},
-			client{name: "reader", do: l.readRandomRegister, every: l.ticks(1)},
-			client{name: "creator", do: l.createAPIAndRetry, every: l.ticks(10)},
-			client{name: "deployer", do: l.redeployShopAPI, every: l.ticks(mix.DeployTicks)},
-			client{name: "governor", do: l.deployNextPolicies, every: l.ticks(mix.DeployTicks), delay: l.ticks(mix.DeployTicks) / 2},
-			client{name: "associator", do: l.toggleEndpointAssociation, every: l.ticks(mix.AssociateTicks)},
+			client{name: "writer", do: l.writeIfDue, every: l.sampleInterval(), isScattered: true},
+			client{name: "reader", do: l.readRandomRegister, every: l.ticks(l.slowdownOf(m))},
+			client{name: "creator", do: l.createAPIAndRetry, every: checkTicks(10)},
+			// These clients start together on all nodes, and only the first of them acts.
+			client{name: "deployer", do: l.redeployShopAPI, every: deployEvery, keepsPhase: true},
+			client{name: "governor", do: l.deployNextPolicies, every: deployEvery, delay: deployEvery / 2, keepsPhase: true},
+			client{name: "associator", do: l.toggleEndpointAssociation, every: l.ticks(mix.AssociateTicks), keepsPhase: true},
 		)
 	}
 	if m.API != "" && mix.HasS3 {
 		all = append(all,
-			client{name: "uploader", do: l.uploadObject, every: l.ticks(10)},
-			client{name: "downloader", do: l.downloadLatestObject, every: l.ticks(10), delay: l.ticks(5)},
+			client{name: "uploader", do: l.uploadObject, every: checkTicks(10)},
+			client{name: "downloader", do: l.downloadLatestObject, every: checkTicks(10), delay: l.ticks(10)},
 		)
 	}
 	if m.Public != "" {
 		all = append(all,
 			client{name: "invoker", do: l.invokeShopAPI, every: l.ticks(1)},
 			client{name: "guest", do: l.invokePolicyAPI, every: l.ticks(1)},
-			client{name: "forger", do: l.sendForgedRequest, every: l.ticks(5)},
+			client{name: "forger", do: l.sendForgedRequest, every: checkTicks(5)},
 			client{name: "insister", do: l.invokeWithMinVersion, every: l.ticks(4)},
 		)
 	}
@@ -98,12 +118,24 @@ func (l *Load) clientsOf(m Member) (all []client) {
 	for i, address := range m.NameServers {
 		name := propagation.AuthorityName(i)
 		follower := &nameServerFollower{load: l, place: m.Name + "-" + name, address: address}
+		// The two clients alternate, which doubles the resolution.
+		phase := lookupInterval / 2 * time.Duration(i) / time.Duration(len(m.NameServers))
+		followEvery := max(lookupInterval, l.sampleInterval())
 		all = append(all,
-			client{name: "follower-" + name, do: follower.lookUpOldest, every: max(lookupInterval, l.sampleInterval())},
-			client{name: "scanner-" + name, do: follower.lookUpInTurn, every: lookupInterval, delay: lookupInterval / 2},
+			client{name: "follower-" + name, do: follower.lookUpOldest, every: followEvery, delay: phase, keepsPhase: true},
+			client{name: "scanner-" + name, do: follower.lookUpInTurn, every: lookupInterval, delay: phase + lookupInterval/2, keepsPhase: true},
 		)
 	}
 	return all
+}
+
+// writeIfDue is the writer of one node. It keeps the pace of the service's writer only while that client gets no
+// acknowledgments, in order to find out whether all nodes have stopped. Writes are the costliest part of the load.
+func (l *Load) writeIfDue(ctx context.Context, c *client, n int) {
+	sinceAck := time.Duration(l.cfg.Record.Now()-l.serviceAckAt.Load()) * time.Microsecond
+	if usualPace := int(l.ticks(l.slowdownOf(c.target)) / c.every); n%usualPace == 0 || sinceAck > c.every*3/2 {
+		l.writeRandomRegister(ctx, c, n)
+	}
 }
 
 func (l *Load) startClients(ctx context.Context, group *sched.Group, target Member, clients []client) {
@@ -121,10 +153,10 @@ func (l *Load) runClient(ctx context.Context, c client) {
 	for _, r := range c.name {
 		seed = seed*31 + uint64(r)
 	}
-	tick := min(l.ticks(1), c.every)
-	first := clock.Now().Add(tick + c.delay)
-	if l.cfg.Mix.IsStaggered {
-		first = first.Add(time.Duration(clock.Below(int64(tick))))
+	// Clients that start at the same instant would wait for each other's CPU time.
+	first := clock.Now().Add(min(l.ticks(1), c.every) + c.delay)
+	if !c.keepsPhase {
+		first = first.Add(time.Duration(clock.Below(int64(min(c.every, l.ticks(l.slowdown()))))))
 	}
 	schedule := pace.Schedule{Start: first.Add(-c.every), Every: c.every, InFlight: maxInFlight, Sched: clock, Rest: l.cfg.Rest}
 	if c.isService {

@@ -104,6 +104,9 @@ func (l *Load) writeRegister(ctx context.Context, c *client, key string, n int) 
 	answered := l.cfg.Record.BeginCall(line)
 	version, err := l.callAPIGateway(ctx, c.target, "PATCH", "/restapis/"+key, "", descriptionPatch(line.Value), nil)
 	answered(func(line *history.Line) { setOutcome(line, version, err) })
+	if err == nil && c.isService {
+		l.serviceAckAt.Store(l.cfg.Record.Now())
+	}
 }
 
 func (l *Load) readRandomRegister(ctx context.Context, c *client, _ int) {

@@ -109,7 +109,11 @@ func (l *Load) createResources(ctx context.Context) error {
 	if err := l.private.createEndpointAndClient(ctx, l, nodes[0]); err != nil {
 		return fmt.Errorf("connect the private API: %w", err)
 	}
-	return l.waitUntilEdgesReady(ctx)
+	if err := l.waitUntilEdgesReady(ctx); err != nil {
+		return err
+	}
+	l.awaitPrivateDNS(ctx)
+	return nil
 }
 
 // setResponseNumber updates an API so that its responses contain number after the next deployment.
@@ -170,12 +174,15 @@ func (l *Load) redeployShopAPI(ctx context.Context, c *client, _ int) {
 }
 
 func (l *Load) getFromEdge(ctx context.Context, host string, edge Member, header http.Header) (*http.Response, []byte, error) {
-	return l.cfg.Transport.Get(ctx, EdgeRequest{Edge: edge.Public, Host: host, Header: header})
+	return l.cfg.Transport.Get(ctx, EdgeRequest{Edge: edge.Public, Host: host, Header: header, MayReuse: true})
 }
 
-func (l *Load) invokeShopAPI(ctx context.Context, c *client, _ int) {
+func (l *Load) invokeShopAPI(ctx context.Context, c *client, n int) {
 	answered := l.cfg.Record.BeginCall(c.line(history.Invoke, "deployment/"+l.shop.id, ""))
-	resp, body, err := l.getFromEdge(ctx, l.shop.host(), c.target, nil)
+	// The figures of an edge include its handshakes, like those of the service. Handshakes are costly, so there are fewer if no
+	// probe asks for these figures.
+	mayReuse := n%l.slowdownOf(c.target) != 0
+	resp, body, err := l.cfg.Transport.Get(ctx, EdgeRequest{Edge: c.target.Public, Host: l.shop.host(), MayReuse: mayReuse})
 	answered(func(line *history.Line) {
 		if err != nil {
 			line.Outcome, line.Error = history.Failed, err.Error()

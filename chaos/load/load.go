@@ -53,6 +53,8 @@ type Config struct {
 	API       string
 	Transport Transport
 	Mix       Mix
+	// Probed lists the names, such as n2, whose figures a probe asks for.
+	Probed []string
 	// Sched runs the clients. If it is nil, they run on goroutines and real time.
 	Sched sched.Scheduler
 	// Rest, if set, blocks for as long as the clients should start no operations.
@@ -65,7 +67,8 @@ type Config struct {
 }
 
 const (
-	region = "us-west-2"
+	region    = "us-west-2"
+	httpsPort = 443
 	// requestTimeout is how long a client waits for an answer.
 	requestTimeout = calls.RequestTimeout
 	// maxInFlight limits the number of concurrent operations of one client.
@@ -84,10 +87,12 @@ type Load struct {
 	registers []string
 	// serviceRegisters lists the APIs that the clients of the cluster's API address write and read.
 	serviceRegisters []string
-	shop             shopAPI
-	gate             gateAPIs
-	private          privateAPI
-	dnsLimits        DNSLimits
+	// serviceAckAt is the time in the history at which the last write to a service register was acknowledged.
+	serviceAckAt atomic.Int64
+	shop         shopAPI
+	gate         gateAPIs
+	private      privateAPI
+	dnsLimits    DNSLimits
 	// rechecker is nil if the load does not test the barrier in DNS.
 	rechecker *dnsBarrierChecker
 	// aliasMu allows only one client at a time to change an API's association with the VPC endpoint.

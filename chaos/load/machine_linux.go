@@ -3,6 +3,7 @@ package load
 import (
 	"bytes"
 	"context"
+	"math/rand/v2"
 	"os"
 	"strconv"
 	"strings"
@@ -29,10 +30,11 @@ func recordMachineLoad(ctx context.Context, record *history.Recorder) {
 	}
 	busy, all := readCPUTicks()
 	for {
+		// A fixed interval would keep step with the load, and meet the same burst of work in every sample.
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(machineSampleInterval):
+		case <-time.After(machineSampleInterval*3/4 + rand.N(machineSampleInterval/2)):
 		}
 		nowBusy, nowAll := readCPUTicks()
 		if nowAll > all {

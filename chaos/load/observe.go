@@ -8,12 +8,15 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/internal/display/condition"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
 const (
 	observeInterval = 250 * time.Millisecond
-	hashInterval    = 2 * time.Second
+	hashInterval    = 4 * time.Second
+	// leaderHeadStart spares the other nodes a query, which they would only forward to the leader.
+	leaderHeadStart = 20 * time.Millisecond
 )
 
 // Observe implements Transport. It also records the machine's load, and the writes of other users.
@@ -112,8 +115,12 @@ func (o *observer) recordStatus(ctx context.Context) {
 	answers := make(chan answer, len(nodes))
 	for _, m := range nodes {
 		admin := o.adminClient(m)
+		isFollower := o.leader.Target != "" && m.Name != o.leader.Target
 		go func() {
-			status, err := admin.Status(ctx, &adminv1.StatusRequest{})
+			if isFollower {
+				time.Sleep(leaderHeadStart)
+			}
+			status, err := admin.Status(ctx, &adminv1.StatusRequest{PlacesOnly: true})
 			answers <- answer{m.Name, status, err}
 		}()
 	}
@@ -125,7 +132,7 @@ func (o *observer) recordStatus(ctx context.Context) {
 			failures[next.node] = next.err
 		}
 		status := next.status
-		if status.GetLeader() == "" {
+		if !condition.KnowsPlaces(status) {
 			continue
 		}
 		leader = status.GetLeader()

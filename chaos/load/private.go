@@ -3,26 +3,30 @@ package load
 import (
 	"context"
 	"errors"
-	"net/netip"
+	"net"
 	"slices"
+	"strconv"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/internal/aws/partition"
+	"github.com/posternhq/postern/internal/sched"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )
 
 // privateAPI is a PRIVATE API behind an endpoint, with a client in its VPC. All edges share
-// the address of the endpoint.
+// the addresses of the endpoint.
 type privateAPI struct {
-	api        string
-	vpc        string
-	endpoint   string
-	clientAddr netip.Addr
-	// eni is the address of the endpoint's network interface, as bound on this machine. It is invalid if
-	// the endpoint has no network interface in an availability zone with an edge.
-	eni netip.Addr
+	api      string
+	vpc      string
+	endpoint string
+	// addresses lists the endpoint's addresses in the availability zones that have an edge, as HOST:PORT.
+	addresses []string
+	// resolves is true if the API's name led to the endpoint before the load began.
+	resolves bool
 }
 
 // host returns the API's host name in the VPC.
@@ -54,19 +58,13 @@ func (p *privateAPI) createEndpointAndClient(ctx context.Context, l *Load, node 
 	if len(subnets.GetSubnets()) == 0 {
 		return errors.New("the default VPC has no subnet")
 	}
-	served := slices.IndexFunc(subnets.GetSubnets(), func(s *ec2v1.Subnet) bool { return HasEdge(members, s.GetAvailabilityZone()) })
-	subnet := subnets.GetSubnets()[max(served, 0)]
-	endpoint, err := ensureEndpoint(ctx, ec2, subnet)
+	endpoint, err := ensureEndpoint(ctx, ec2, subnetsWithEdges(subnets.GetSubnets(), members))
 	if err != nil {
 		return err
 	}
-	p.vpc = subnet.GetVpcId()
+	p.vpc = endpoint.GetVpcId()
 	p.endpoint = endpoint.GetVpcEndpointId()
-	client, err := adminv1.NewAdminClient(conn).EnsureClient(ctx, &adminv1.EnsureClientRequest{Vpc: subnet.GetVpcId()})
-	if err != nil {
-		return err
-	}
-	if p.clientAddr, err = netip.ParseAddr(client.GetBindAddress()); err != nil {
+	if err := l.cfg.Transport.EnterVPC(ctx, adminv1.NewAdminClient(conn), p.vpc); err != nil {
 		return err
 	}
 	described, err := ec2.DescribeNetworkInterfaces(ctx, &ec2v1.DescribeNetworkInterfacesRequest{
@@ -75,39 +73,74 @@ func (p *privateAPI) createEndpointAndClient(ctx context.Context, l *Load, node 
 	if err != nil {
 		return err
 	}
-	served = slices.IndexFunc(described.GetNetworkInterfaces(), func(eni *ec2v1.NetworkInterface) bool {
-		return slices.Contains(endpoint.GetNetworkInterfaceIds(), eni.GetNetworkInterfaceId()) &&
-			HasEdge(members, eni.GetAvailabilityZone())
-	})
-	if served < 0 {
-		return nil
+	for _, eni := range described.GetNetworkInterfaces() {
+		if slices.Contains(endpoint.GetNetworkInterfaceIds(), eni.GetNetworkInterfaceId()) && HasEdge(members, eni.GetAvailabilityZone()) {
+			p.addresses = append(p.addresses, net.JoinHostPort(eni.GetPrivateIpAddress(), strconv.Itoa(httpsPort)))
+		}
 	}
-	vpc, err := netip.ParseAddr(described.GetNetworkInterfaces()[served].GetPrivateIpAddress())
-	if err != nil {
-		return err
-	}
-	// Translate the network interface's VPC address to its loopback address 127.N.x.y. N identifies the VPC
-	// and is taken from the client's bind address, and x.y are the last two bytes of the VPC address.
-	low, high := vpc.As4(), p.clientAddr.As4()
-	p.eni = netip.AddrFrom4([4]byte{127, high[1], low[2], low[3]})
 	return nil
 }
 
-// ensureEndpoint returns the endpoint that provides private DNS for APIs in a subnet. A VPC can have only one,
+// subnetsWithEdges returns one subnet for each availability zone with an edge, or else any subnet. All are in one VPC, which
+// is the default VPC if there is one.
+func subnetsWithEdges(all []*ec2v1.Subnet, members []Member) (chosen []*ec2v1.Subnet) {
+	first := all[max(slices.IndexFunc(all, (*ec2v1.Subnet).GetDefaultForAz), 0)]
+	covered := map[string]bool{}
+	for _, subnet := range all {
+		if zone := subnet.GetAvailabilityZone(); subnet.GetVpcId() == first.GetVpcId() && HasEdge(members, zone) && !covered[zone] {
+			covered[zone] = true
+			chosen = append(chosen, subnet)
+		}
+	}
+	if len(chosen) == 0 {
+		return []*ec2v1.Subnet{first}
+	}
+	return chosen
+}
+
+// maxPrivateDNSWait limits how long the preparation waits for a new endpoint, which takes minutes under the profile aws.
+const maxPrivateDNSWait = 15 * time.Second
+
+// awaitPrivateDNS waits until the private API's name leads to the endpoint, or records that the load bypasses DNS.
+func (l *Load) awaitPrivateDNS(ctx context.Context) {
+	p := &l.private
+	ctx, cancel := sched.WithTimeout(ctx, l.cfg.Sched, maxPrivateDNSWait, nil)
+	defer cancel()
+	hasServer := slices.ContainsFunc(l.cfg.Members(), func(m Member) bool { return m.DNS != "" })
+	isWorthWaiting := l.dnsLimits.Speed > 0 && l.dnsLimits.Pending < maxPrivateDNSWait
+	for hasServer && len(p.addresses) > 0 {
+		_, err := l.cfg.Transport.Locate(ctx, p.host())
+		if err == nil {
+			p.resolves = true
+			return
+		}
+		if !isWorthWaiting || !l.pause(ctx, lookupInterval) {
+			break
+		}
+	}
+	l.cfg.Record.AddEvent(history.Line{Kind: history.WithoutDNS, Key: p.endpoint})
+}
+
+// ensureEndpoint returns the endpoint that provides private DNS for APIs in the subnets. A VPC can have only one,
 // which an earlier load may have created.
-func ensureEndpoint(ctx context.Context, ec2 ec2v1.EC2Client, subnet *ec2v1.Subnet) (*ec2v1.VpcEndpoint, error) {
+func ensureEndpoint(ctx context.Context, ec2 ec2v1.EC2Client, subnets []*ec2v1.Subnet) (*ec2v1.VpcEndpoint, error) {
+	vpc := subnets[0].GetVpcId()
 	service := "com.amazonaws." + region + ".execute-api"
 	all, err := ec2.DescribeVpcEndpoints(ctx, &ec2v1.DescribeVpcEndpointsRequest{})
 	if err != nil {
 		return nil, err
 	}
 	for _, e := range all.GetVpcEndpoints() {
-		if e.GetServiceName() == service && e.GetVpcId() == subnet.GetVpcId() && e.GetPrivateDnsEnabled() {
+		if e.GetServiceName() == service && e.GetVpcId() == vpc && e.GetPrivateDnsEnabled() {
 			return e, nil
 		}
 	}
+	var ids []string
+	for _, subnet := range subnets {
+		ids = append(ids, subnet.GetSubnetId())
+	}
 	made, err := ec2.CreateVpcEndpoint(ctx, &ec2v1.CreateVpcEndpointRequest{
-		VpcEndpointType: proto.String("Interface"), VpcId: subnet.VpcId, SubnetIds: []string{subnet.GetSubnetId()},
+		VpcEndpointType: proto.String("Interface"), VpcId: &vpc, SubnetIds: ids,
 		ServiceName: &service, PrivateDnsEnabled: proto.Bool(true),
 	})
 	return made.GetVpcEndpoint(), err

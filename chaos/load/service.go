@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"net/netip"
+	"reflect"
 	"slices"
 
 	"github.com/posternhq/postern/chaos/history"
@@ -31,19 +31,30 @@ func (l *Load) startServiceClients(ctx context.Context, group *sched.Group) {
 	start("stub", Member{Name: history.DNS}, l.resolveAsStub)
 }
 
-// invokeAtSharedAddress calls the private API from its VPC. That path needs everything that a public call needs, and the
+// invokeAtSharedAddress calls the private API by its name. That path needs everything that a public call needs, and the
 // endpoint too, so public calls would only dilute its failures. They take its place if no edge serves the endpoint.
 func (l *Load) invokeAtSharedAddress(ctx context.Context, c *client, _ int) {
 	key := "private/" + l.private.api
-	request := EdgeRequest{From: l.private.clientAddr, To: l.private.eni, Host: l.private.host()}
-	if !l.private.eni.IsValid() {
-		public := netip.MustParseAddr("127.0.0.1")
+	request := EdgeRequest{Addresses: slices.Clone(l.private.addresses), Host: l.private.host()}
+	c.random.Shuffle(len(request.Addresses), reflect.Swapper(request.Addresses))
+	if len(request.Addresses) == 0 {
 		key = "public/" + l.shop.id
-		request = EdgeRequest{From: public, To: public, Host: l.shop.host()}
+		request = EdgeRequest{Addresses: []string{"127.0.0.1:443"}, Host: l.shop.host()}
 	}
 	answered := l.cfg.Record.BeginCall(c.line(history.Invoke, key, ""))
-	resp, body, err := l.cfg.Transport.Get(ctx, request)
+	began := l.cfg.Sched.Now()
+	var err error
+	if l.private.resolves {
+		request.Addresses, err = l.cfg.Transport.Locate(ctx, request.Host)
+	}
+	hadDNSTrouble := err != nil || l.cfg.Sched.Now().Sub(began) > requestTimeout/2
+	var resp *http.Response
+	var body []byte
+	if err == nil {
+		resp, body, err = l.cfg.Transport.Get(ctx, request)
+	}
 	answered(func(line *history.Line) {
+		line.FailedInDNS = err != nil && hadDNSTrouble
 		switch {
 		case err != nil:
 			line.Outcome, line.Error = history.Failed, err.Error()

@@ -9,8 +9,8 @@ import (
 	"maps"
 	"net"
 	"net/http"
-	"net/netip"
 	"strings"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc"
@@ -20,6 +20,7 @@ import (
 	"github.com/posternhq/postern/chaos/traffic"
 	"github.com/posternhq/postern/internal/channel"
 	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/vpc/vpcclient"
 	"github.com/posternhq/postern/internal/watchdog"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
@@ -29,10 +30,12 @@ type Sockets struct {
 	Record  *history.Recorder
 	Members func() []Member
 	Roots   *x509.CertPool
-	// EdgePort is the port on which edges listen at the addresses that they share.
-	EdgePort int
 	// Shared is true if the cluster may have other users. Their writes are then recorded too.
 	Shared bool
+
+	client vpcclient.Placement
+	// edgeConnections holds an *http.Transport for the address of each edge.
+	edgeConnections sync.Map
 }
 
 var nodeConnections = &http.Transport{MaxIdleConnsPerHost: maxInFlight, IdleConnTimeout: 10 * time.Second}
@@ -42,8 +45,47 @@ func (*Sockets) RoundTrip(r *http.Request) (*http.Response, error) {
 	return nodeConnections.RoundTrip(r)
 }
 
-// Close closes the idle connections to nodes.
-func (*Sockets) Close() { nodeConnections.CloseIdleConnections() }
+// Close closes the idle connections.
+func (s *Sockets) Close() {
+	nodeConnections.CloseIdleConnections()
+	for _, transport := range s.edgeConnections.Range {
+		transport.(*http.Transport).CloseIdleConnections()
+	}
+}
+
+// EnterVPC implements Transport.
+func (s *Sockets) EnterVPC(ctx context.Context, admin adminv1.AdminClient, vpc string) (err error) {
+	placer := vpcclient.Placer{Admin: admin, AllowIncomplete: true}
+	s.client, err = placer.Place(ctx, vpcclient.Where{VPC: vpc})
+	return err
+}
+
+// Locate implements Transport.
+func (s *Sockets) Locate(ctx context.Context, host string) ([]string, error) {
+	return traffic.LocateByName(&s.client, host, httpsPort)(ctx)
+}
+
+// transportFor returns the transport for a request that ends with ctx.
+func (s *Sockets) transportFor(ctx context.Context, r EdgeRequest) *http.Transport {
+	transport := &http.Transport{
+		// Go's post-quantum key share would make the handshake larger and more costly than that of curl.
+		TLSClientConfig:     &tls.Config{RootCAs: s.Roots, CurvePreferences: []tls.CurveID{tls.X25519, tls.CurveP256}},
+		TLSHandshakeTimeout: requestTimeout,
+		DisableKeepAlives:   !r.MayReuse,
+		DialContext: func(dialing context.Context, network, _ string) (net.Conn, error) {
+			if r.Edge == "" {
+				// The context dialing lacks the request's deadline.
+				return traffic.Dialer(s.client.Dial).InTurn(ctx, r.Addresses)
+			}
+			return new(net.Dialer).DialContext(dialing, network, r.Edge)
+		},
+	}
+	if !r.MayReuse {
+		return transport
+	}
+	shared, _ := s.edgeConnections.LoadOrStore(r.Edge, transport)
+	return shared.(*http.Transport)
+}
 
 // Dial implements Transport. The audit log attributes the connection's writes to the load.
 func (s *Sockets) Dial(node Member) (Conn, error) {
@@ -64,17 +106,7 @@ func (s *Sockets) Get(ctx context.Context, r EdgeRequest) (*http.Response, []byt
 	// The agent keeps the edges from reporting this request as one of the user's.
 	req.Header.Set("User-Agent", UserAgent(s.Record))
 	maps.Copy(req.Header, r.Header)
-	dial := func(ctx context.Context, network, _ string) (net.Conn, error) {
-		if r.Edge != "" {
-			return new(net.Dialer).DialContext(ctx, network, r.Edge)
-		}
-		return netx.Host().Dial(ctx, network, netip.AddrPortFrom(r.To, uint16(s.EdgePort)).String(), netx.From(r.From))
-	}
-	// Use a new connection for each request, so that failures of new connections show immediately.
-	client := http.Client{Transport: &http.Transport{
-		TLSClientConfig: &tls.Config{RootCAs: s.Roots, ServerName: r.Host}, DialContext: dial, DisableKeepAlives: true,
-	}}
-	resp, err := client.Do(req)
+	resp, err := s.transportFor(ctx, r).RoundTrip(req)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"net/http"
-	"net/netip"
 	"time"
 
 	"google.golang.org/grpc"
@@ -21,6 +20,9 @@ type Transport interface {
 	Dial(node Member) (Conn, error)
 	// Get calls an API at an edge, and returns the response with its body.
 	Get(ctx context.Context, r EdgeRequest) (*http.Response, []byte, error)
+	// EnterVPC places the client that calls the private API. Locate resolves a name for that client, and returns addresses for Get.
+	EnterVPC(ctx context.Context, admin adminv1.AdminClient, vpc string) error
+	Locate(ctx context.Context, host string) ([]string, error)
 	// Resolve looks up a name at an address. The result is that of traffic.NameServer.Resolve.
 	Resolve(ctx context.Context, address, name string) history.Line
 	// ResolveInVPC looks up a name at a client's resolver in each DNS server. The Target of a result identifies the server.
@@ -43,10 +45,12 @@ type Conn interface {
 
 // EdgeRequest is a request for the stage "live" of an API.
 type EdgeRequest struct {
-	// Edge is the Public address of one edge. If it is empty, the request goes between the loopback addresses From and To,
-	// and any edge that listens at To may respond.
-	Edge     string
-	From, To netip.Addr
+	// Edge is the Public address of one edge. If it is empty, the client in the VPC tries the Addresses in turn, and any edge
+	// that listens there may respond.
+	Edge      string
+	Addresses []string
+	// MayReuse allows a connection to Edge that is already open.
+	MayReuse bool
 	Host     string
 	Header   http.Header
 }

@@ -130,3 +130,14 @@ func (j *Journal) restartTime(name string, r *Run, latest time.Time) time.Time {
 	}
 	return at
 }
+
+// FirstDisruption returns the start of the first step that may have harmed the cluster.
+func (j *Journal) FirstDisruption() (start time.Time, found bool) {
+	for _, r := range slices.Concat(j.Run, j.Rollbacks) {
+		if r.disrupted && (!found || time.Time(r.Start).Before(start)) {
+			start = time.Time(r.Start)
+			found = true
+		}
+	}
+	return start, found
+}

@@ -85,6 +85,20 @@ func (n *network) faultsBetween(from, to string) linkFaults {
 	return l
 }
 
+func (n *network) hasFaultBetween(a, b string) bool {
+	return slices.ContainsFunc(n.faults, func(f fault.Fault) bool { return affectsLink(f, a, b) || affectsLink(f, b, a) })
+}
+
+// dropsDatagram decides whether a UDP packet is lost. Its sender learns nothing, even on a cut link.
+func (n *network) dropsDatagram(from, to string) bool {
+	l := n.faultsBetween(from, to)
+	isLost := l.cut || l.blackhole || l.loss > 0 && n.world.random.Float64() < l.loss
+	if isLost {
+		n.countLinkHit(from, to, fault.Cut, fault.Blackhole, fault.Loss)
+	}
+	return isLost
+}
+
 // isCut reports whether a connection between two processes is refused. TCP needs both directions, so a cut
 // in either direction breaks it.
 func (n *network) isCut(a, b string) bool {

@@ -73,7 +73,7 @@ func (t *transport) Wait(ctx context.Context, node load.Member, places []string)
 	m := t.byName[node.Name]
 	var failed error
 	serve := func(ctx context.Context) { version, failed = m.node.waitForNewestVersion(ctx, places) }
-	if err := t.exchange(ctx, m, serve); err != nil {
+	if err := t.exchange(ctx, m, smallMessages, serve); err != nil {
 		return 0, err
 	}
 	return version, failed
@@ -91,7 +91,7 @@ func (n *node) waitForNewestVersion(ctx context.Context, places []string) (versi
 		leader := m.node
 		var failed error
 		serve := func(ctx context.Context) { version, failed = leader.waitAsLeader(ctx, places) }
-		if err := n.cluster.roundTrip(ctx, link, headerBytes, serve); err != nil {
+		if err := n.cluster.roundTrip(ctx, link, smallMessages, serve); err != nil {
 			return 0, err
 		}
 		return version, failed

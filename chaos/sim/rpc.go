@@ -52,18 +52,23 @@ func sizeOf(m any) int {
 	return headerBytes
 }
 
+// messageSizes holds the bytes of one round trip.
+type messageSizes struct{ request, response int }
+
+var smallMessages = messageSizes{headerBytes, headerBytes}
+
 // roundTrip simulates one request and response on a connection: it runs serve in the remote process, and
 // waits until the response arrives.
-func (l *cluster) roundTrip(ctx context.Context, link *conn, bytes int, serve func(ctx context.Context)) error {
+func (l *cluster) roundTrip(ctx context.Context, link *conn, sizes messageSizes, serve func(ctx context.Context)) error {
 	from, to := link.ends[0], link.ends[1]
 	done, lost := make(chan struct{}), make(chan struct{})
 	serving, stop := context.WithCancel(context.Background())
 	link.onReset[0] = func() { close(lost) }
 	link.onReset[1] = stop
-	link.send(0, bytes, func() {
+	link.send(0, sizes.request, func() {
 		to.startTask(func() {
 			serve(serving)
-			link.send(1, headerBytes, func() { close(done) })
+			link.send(1, sizes.response, func() { close(done) })
 		})
 	})
 	switch from.Wait(ctx, sched.Forever, done, lost) {
@@ -91,7 +96,7 @@ func (c grpcChannel) Invoke(ctx context.Context, method string, args, reply any,
 	answer := reply.(proto.Message).ProtoReflect().New().Interface()
 	var header metadata.MD
 	var failed error
-	err := c.cluster.roundTrip(ctx, link, headerBytes, func(ctx context.Context) {
+	err := c.cluster.roundTrip(ctx, link, smallMessages, func(ctx context.Context) {
 		failed = to.serveUnary(metadata.NewOutgoingContext(ctx, out), method, in, answer, &header)
 	})
 	if err != nil {

@@ -47,7 +47,7 @@ const DefaultRate = 2
 
 // mix makes up for the low rate with fewer registers and fewer ticks between changes. It keeps the state small, so that the
 // cost of a run stays proportional to its length.
-var mix = load.Mix{Registers: 6, DeployTicks: 5, AssociateTicks: 5, SamplesPerTick: 5, Retained: 10, IsStaggered: true}
+var mix = load.Mix{Registers: 6, DeployTicks: 5, AssociateTicks: 5, SamplesPerTick: 5, Retained: 10, Slowdown: 1}
 
 // Result is the result of a simulated run.
 type Result struct {
@@ -176,8 +176,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	if err := errors.Join(failed, l.recorder.Close()); err != nil {
 		return nil, err
 	}
-	result := chaos.JudgeRun(cfg.Experiment, journal, observer.Checkers, cfg.Judged)
-	result.Summary = observer.Measures.Summary(journal.FaultSteps())
+	result := observer.Judge(cfg.Experiment, journal, cfg.Judged)
 	return &Result{Result: *result, Lasted: w.now(), Skipped: w.skipped}, nil
 }
 

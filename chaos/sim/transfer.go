@@ -55,7 +55,7 @@ func (b *faultInjector) requestTransfer(ctx context.Context, leader, successor s
 		asked = true
 		failed = consensus.transferLeadership(ctx, successor)
 	}
-	err = b.roundTrip(ctx, link, headerBytes, serve)
+	err = b.roundTrip(ctx, link, smallMessages, serve)
 	return asked, errors.Join(err, failed)
 }
 

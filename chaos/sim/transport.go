@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -25,7 +26,9 @@ import (
 	"github.com/posternhq/postern/dnsprop/message"
 	"github.com/posternhq/postern/dnsprop/propagation"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/sched"
+	"github.com/posternhq/postern/internal/vpc/vpcclient"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -46,6 +49,9 @@ type transport struct {
 	*cluster
 	rests    *restSchedule
 	balancer *balancer
+	// vpc and vpcClientAddr describe the client that calls the private API.
+	vpc           string
+	vpcClientAddr netip.Addr
 	// hashers contains the cached state hash of each node.
 	hashers map[string]*stateHasher
 }
@@ -137,14 +143,63 @@ func responseOf(w *httptest.ResponseRecorder) *http.Response {
 	return &http.Response{StatusCode: w.Code, Status: http.StatusText(w.Code), Header: header, Body: io.NopCloser(w.Body)}
 }
 
+// These are the approximate sizes of the load's messages. Endpoints use TLS 1.2, which needs a second round trip.
+var (
+	tls12Handshake = []messageSizes{{300, 1300}, {100, 50}}
+	tls13Handshake = []messageSizes{{300, 1400}}
+	apiCall        = messageSizes{200, 400}
+	dnsQuery       = messageSizes{80, 140}
+)
+
+// EnterVPC implements load.Transport.
+func (t *transport) EnterVPC(ctx context.Context, admin adminv1.AdminClient, vpc string) error {
+	client, err := admin.EnsureClient(ctx, &adminv1.EnsureClientRequest{Vpc: vpc})
+	if err != nil {
+		return err
+	}
+	t.vpc = vpc
+	t.vpcClientAddr, err = netip.ParseAddr(client.GetBindAddress())
+	return err
+}
+
+// Locate implements load.Transport. It returns one address, because Get chooses among the edges of all zones.
+func (t *transport) Locate(ctx context.Context, host string) ([]string, error) {
+	servers := slices.DeleteFunc(slices.Clone(t.members), func(m *member) bool { return m.role != fault.DNSServer })
+	ask := func(ctx context.Context, m *member) (message.Reply, error) { return t.query(ctx, m, t.vpc, host) }
+	reply, err := vpcclient.AskServers(ctx, t.clients, vpcclient.ResolverRetryTimeout, servers, ask)
+	if err != nil {
+		return nil, err
+	}
+	for _, record := range reply.Answer {
+		if a, ok := record.(*dns.A); ok {
+			return []string{a.A.String() + ":443"}, nil
+		}
+	}
+	return nil, fmt.Errorf("resolve %s: the answer is %s", host, dns.RcodeToString[reply.Rcode])
+}
+
+// query sends a DNS query over TCP.
+func (t *transport) query(ctx context.Context, m *member, place, name string) (reply message.Reply, err error) {
+	err = t.exchange(ctx, m, dnsQuery, func(ctx context.Context) {
+		// A query waits in the socket of a server that is starting.
+		m.dns.p.Wait(ctx, sched.Forever, m.dns.receiver.Started())
+		reply = m.dns.respond(place, name)
+	})
+	if err == nil && reply.Silent {
+		t.clients.Wait(ctx, sched.Forever)
+		err = errNoAnswer
+	}
+	return reply, err
+}
+
 // exchange runs serve in a member's process, over a new connection.
-func (t *transport) exchange(ctx context.Context, m *member, serve func(context.Context)) error {
+func (t *transport) exchange(ctx context.Context, m *member, sizes messageSizes, serve func(context.Context)) error {
 	link := t.network.connect(t.clients, m.process)
 	if link == nil {
 		t.clients.Wait(ctx, minLatency)
 		return errUnreachable
 	}
-	return t.roundTrip(ctx, link, headerBytes, serve)
+	return t.roundTrip(ctx, link, sizes, serve)
 }
 
 // Get implements load.Transport.
@@ -156,20 +211,27 @@ func (t *transport) Get(ctx context.Context, r load.EdgeRequest) (*http.Response
 	if m == nil {
 		return nil, nil, errUnreachable
 	}
-	// The TLS handshake matters only on a slow link. Endpoints use TLS 1.2, which needs a second round trip.
-	roundTrips := 1
-	if r.To.IsValid() && r.To != publicClientAddr {
-		roundTrips = 2
+	from, to := publicClientAddr, netip.Addr{}
+	handshake := tls13Handshake
+	if r.Edge == "" {
+		to = netip.MustParseAddrPort(r.Addresses[0]).Addr()
 	}
-	if t.network.faultsBetween(t.clients.name, m.name).delay+t.network.faultsBetween(m.name, t.clients.name).delay > 0 {
-		for range roundTrips {
-			if err := t.exchange(ctx, m, func(context.Context) {}); err != nil {
-				return nil, nil, err
-			}
+	if to.IsPrivate() {
+		from = t.vpcClientAddr
+		to = netx.ToLoopback(uint32(from.As4()[1]), to)
+		handshake = tls12Handshake
+	}
+	// On a healthy link, a handshake takes less time than the simulation can resolve.
+	if r.MayReuse || !t.network.hasFaultBetween(t.clients.name, m.name) {
+		handshake = nil
+	}
+	for _, flight := range handshake {
+		if err := t.exchange(ctx, m, flight, func(context.Context) {}); err != nil {
+			return nil, nil, err
 		}
 	}
 	var w *httptest.ResponseRecorder
-	err := t.exchange(ctx, m, func(context.Context) { w = m.edge.serve(cmp.Or(r.From, publicClientAddr), r.To, r.Host, r.Header) })
+	err := t.exchange(ctx, m, apiCall, func(context.Context) { w = m.edge.serve(from, to, r.Host, r.Header) })
 	if err != nil || w == nil {
 		return nil, nil, cmp.Or(err, errNoAnswer)
 	}
@@ -191,13 +253,11 @@ func (t *transport) Resolve(ctx context.Context, address, name string) history.L
 	ctx, cancel := sched.WithTimeout(ctx, t.clients, queryTimeout, nil)
 	defer cancel()
 	server, place, _ := strings.Cut(address, "/")
-	m := t.byName[server]
-	var reply message.Reply
-	err := t.exchange(ctx, m, func(context.Context) { reply = m.dns.respond(place, name) })
-	if err == nil && reply.Silent {
+	if t.network.dropsDatagram(t.clients.name, server) || t.network.dropsDatagram(server, t.clients.name) {
 		t.clients.Wait(ctx, sched.Forever)
-		err = errNoAnswer
+		return history.Line{Target: server, Outcome: history.Failed, Error: errNoAnswer.Error()}
 	}
+	reply, err := t.query(ctx, t.byName[server], place, name)
 	if err != nil {
 		return history.Line{Target: server, Outcome: history.Failed, Error: err.Error()}
 	}

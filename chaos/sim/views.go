@@ -135,7 +135,7 @@ func (c *raftNode) obtainReadIndex() (uint64, bool) {
 	}
 	var index uint64
 	var ok bool
-	err := c.cluster.roundTrip(ctx, link, headerBytes, func(ctx context.Context) {
+	err := c.cluster.roundTrip(ctx, link, smallMessages, func(ctx context.Context) {
 		if m.consensus.role == roleLeader {
 			index, ok = m.consensus.readIndex(ctx)
 		}

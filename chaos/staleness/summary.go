@@ -11,6 +11,7 @@ import (
 	"github.com/posternhq/postern/chaos/calls"
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/internal/display/wording"
 )
 
 // Summary is the staleness that the load observed in one or more runs of an experiment.
@@ -37,6 +38,8 @@ type Place struct {
 	// Revoked is the longest time for which an edge still allowed a request after one of the Revocations.
 	Revoked     Duration
 	Revocations int
+	// RevokedRequests counts the requests that were allowed although they were sent after a revocation.
+	RevokedRequests int
 
 	brackets brackets
 	// estimated caches the estimate from brackets, or is nil.
@@ -76,6 +79,7 @@ func (p *Place) merge(other *Place) {
 	p.Pending += other.Pending
 	p.Revoked = max(p.Revoked, other.Revoked)
 	p.Revocations += other.Revocations
+	p.RevokedRequests += other.RevokedRequests
 	if p.brackets == nil {
 		p.brackets = brackets{}
 	}
@@ -142,7 +146,12 @@ func (s Summary) DescribeRevocationDelay() string {
 	case p.Revoked == 0:
 		return "No request that was sent after a revocation was allowed."
 	default:
-		return fmt.Sprintf("Revoked access kept working for up to %v, at %s.", p.Revoked, p.Name)
+		requests := 0
+		for _, edge := range s.Places {
+			requests += edge.RevokedRequests
+		}
+		return fmt.Sprintf("Revoked access still worked for %s, the latest %v after its revocation, at %s.",
+			wording.Counted(requests, "request"), p.Revoked, p.Name)
 	}
 }
 
@@ -181,18 +190,19 @@ func (s Summary) ProbeValue(probe experiment.Staleness) (value time.Duration, un
 // then the name servers and resolvers.
 func (s Summary) MarshalJSON() ([]byte, error) {
 	type place struct {
-		Name        string    `json:"place"`
-		Commits     int       `json:"commits"`
-		P50         Duration  `json:"p50_ms"`
-		P90         Duration  `json:"p90_ms"`
-		P99         Duration  `json:"p99_ms"`
-		Max         Duration  `json:"max_ms"`
-		UpperBound  *Duration `json:"upper_bound_ms,omitempty"`
-		Interval    Duration  `json:"resolution_ms"`
-		Overwritten int       `json:"overwritten,omitempty"`
-		LowerBound  bool      `json:"lower_bound"`
-		Revoked     *Duration `json:"revoked_ms,omitempty"`
-		Curve       []Point   `json:"t_visibility"`
+		Name            string    `json:"place"`
+		Commits         int       `json:"commits"`
+		P50             Duration  `json:"p50_ms"`
+		P90             Duration  `json:"p90_ms"`
+		P99             Duration  `json:"p99_ms"`
+		Max             Duration  `json:"max_ms"`
+		UpperBound      *Duration `json:"upper_bound_ms,omitempty"`
+		Interval        Duration  `json:"resolution_ms"`
+		Overwritten     int       `json:"overwritten,omitempty"`
+		LowerBound      bool      `json:"lower_bound"`
+		Revoked         *Duration `json:"revoked_ms,omitempty"`
+		RevokedRequests *int      `json:"revoked_requests,omitempty"`
+		Curve           []Point   `json:"t_visibility"`
 	}
 	out := struct {
 		Revoked *Duration `json:"revoked_ms"`
@@ -218,6 +228,7 @@ func (s Summary) MarshalJSON() ([]byte, error) {
 		}
 		if p.Revocations > 0 {
 			one.Revoked = &p.Revoked
+			one.RevokedRequests = &p.RevokedRequests
 		}
 		if !p.DNS {
 			out.Places = append(out.Places, one)

@@ -148,7 +148,7 @@ func (t *Tracker) summarize(first, last, lastResponse int64) Summary {
 	}
 	for key, allowed := range t.allowedRequests {
 		p := s.ensurePlace(key.place, false)
-		p.Revoked = max(p.Revoked, longestRevokedAccess(selected(t.revocations[key.api]), allowed))
+		p.addRevokedAccess(selected(t.revocations[key.api]), allowed)
 	}
 	for _, p := range s.Places {
 		for _, list := range t.revocations {
@@ -215,14 +215,14 @@ func gapsOf(seen []observation) (gaps calls.Durations) {
 	return gaps
 }
 
-// longestRevokedAccess returns the longest time from a revocation to a request that an older version still allowed.
-func longestRevokedAccess(revocations []commit, allowed []observation) (longest Duration) {
+// addRevokedAccess adds the requests that an older version still allowed after a revocation.
+func (p *Place) addRevokedAccess(revocations []commit, allowed []observation) {
 	for _, request := range allowed {
-		if i := countCommitsUpTo(revocations, request.version); i < len(revocations) {
-			longest = max(longest, Duration(fromMicroseconds(request.sent-revocations[i].at)))
+		if i := countCommitsUpTo(revocations, request.version); i < len(revocations) && request.sent > revocations[i].at {
+			p.RevokedRequests++
+			p.Revoked = max(p.Revoked, Duration(fromMicroseconds(request.sent-revocations[i].at)))
 		}
 	}
-	return longest
 }
 
 func fromMicroseconds(us int64) time.Duration { return time.Duration(us) * time.Microsecond }

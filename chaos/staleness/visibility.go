@@ -31,6 +31,10 @@ func (p *Place) recordVisibility(commits []commit, seen []observation, speed flo
 	}
 	first := 0
 	for _, c := range commits {
+		if !p.DNS && len(seen) > 0 && c.at < seen[0].sent && oldest[0] >= c.version {
+			// The load made this commit while it prepared, so the wait for its first request is no staleness.
+			continue
+		}
 		for first < len(seen) && (!seen[first].answered || oldest[first] < c.version) {
 			first++
 		}

@@ -65,7 +65,11 @@ func (c *Client) watchAddress(ctx, loading context.Context, address string) Addr
 		}
 	}
 	// Send the final request while the last handshakes end, so that an edge that hangs costs only one timeout.
-	single := c.forAddress(address)
+	dial := c.cfg.Dial
+	if address == c.name {
+		dial = c.dialAsUser()
+	}
+	single := c.derive(dial, address)
 	defer single.Close()
 	final := make(chan history.Line, 1)
 	sending, stop := context.WithCancel(ctx)
@@ -77,7 +81,7 @@ func (c *Client) watchAddress(ctx, loading context.Context, address string) Addr
 			InFlight: int(c.cfg.Timeout/probeInterval) + 2,
 			Start:    time.Now().Add(-probeInterval),
 		}
-		schedule.Run(loading, func(int, time.Time) { record(c.Handshake(ctx, address, c.cfg.Timeout)) })
+		schedule.Run(loading, func(int, time.Time) { record(single.Handshake(ctx, address, c.cfg.Timeout)) })
 	}
 	<-loading.Done()
 	if check.Attempts > 0 && check.Failures == check.Attempts {
@@ -92,11 +96,12 @@ func (c *Client) watchAddress(ctx, loading context.Context, address string) Addr
 	return check
 }
 
-// forAddress returns a new client that connects only to one address.
-func (c *Client) forAddress(address string) *Client {
+// derive returns a client with connections of its own, whose requests count toward c's usage.
+func (c *Client) derive(dial Dialer, addresses ...string) *Client {
 	cfg := c.cfg
-	cfg.Addresses = []string{address}
-	single := New(cfg)
-	single.counter = c.counter
-	return single
+	cfg.Dial = dial
+	cfg.Addresses = addresses
+	derived := New(cfg)
+	derived.counter = c.counter
+	return derived
 }

@@ -18,7 +18,7 @@ type Bench struct {
 	// soon as it has a response.
 	Rate float64
 	For  time.Duration
-	// Connections is the largest number of requests in flight. Each edge gets an equal share, and at least one.
+	// Connections is the largest number of requests in flight. Each lane gets an equal share, and at least one.
 	Connections int
 	Record      *history.Recorder
 	// Progress, if set, is called about once per second with the number of requests that have ended.
@@ -131,7 +131,7 @@ func (b Bench) Run(ctx context.Context, c *Client) *Totals {
 
 // runLane sends the requests of one lane, for at most the time limit.
 func (b *benchRun) runLane(ctx context.Context, l *lane, schedule pace.Schedule, limit time.Duration) {
-	defer l.service.Close()
+	defer l.close()
 	sending, stop := context.WithTimeout(ctx, limit)
 	defer stop()
 	began := time.Now()

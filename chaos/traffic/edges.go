@@ -32,6 +32,8 @@ type Config struct {
 	Edges []string
 	// Addresses lists the addresses at which the edges listen, as HOST:PORT.
 	Addresses []string
+	// AddressesOf lists the addresses of each edge that serves an endpoint.
+	AddressesOf map[string][]string
 	// Unserved lists further addresses of the API, at which no edge should listen. Only SearchForEdges uses them.
 	Unserved []string
 	Dial     Dialer
@@ -49,6 +51,9 @@ type Client struct {
 	cfg       Config
 	transport *http.Transport
 	counter   *usageCounter
+	// name and locate are set by UseName.
+	name   string
+	locate Locator
 
 	mu sync.Mutex
 	// found lists the edges that have responded.

@@ -12,7 +12,8 @@ import (
 // lane receives a fixed share of a Bench's requests. Each lane has its own queue and connections, so that a stalled
 // lane can neither pass its requests to another lane nor delay the other lanes.
 type lane struct {
-	client *Client
+	client     *Client
+	ownsClient bool
 	// edge is the edge that must respond. It is AnyEdge if the lane is a single connection to an address.
 	edge        string
 	connections int
@@ -22,37 +23,45 @@ type lane struct {
 	misses atomic.Int64
 }
 
-// splitIntoLanes divides a number of connections into one lane for each edge. If the edges cannot be told apart, each
-// connection is a lane, and the connections are spread over the addresses.
+// splitIntoLanes divides a number of connections into one lane for each edge at each of its addresses. If the edges cannot be
+// told apart, each connection is a lane, and the connections are spread over the addresses.
 func (c *Client) splitIntoLanes(connections int) []*lane {
 	var lanes []*lane
-	if edges := c.cfg.Edges; len(edges) > 0 && !c.SawUnnamedEdge() {
-		for i, id := range edges {
-			share := max(shareOf(connections, i, len(edges)), 1)
-			lanes = append(lanes, &lane{client: c, edge: id, connections: share, service: c.forService()})
+	asUser := c.dialAsUser()
+	if len(c.cfg.Edges) == 0 || c.SawUnnamedEdge() {
+		if c.cfg.DialShared != nil {
+			asUser = c.cfg.Dial
+		}
+		for i := range max(connections, len(c.cfg.Addresses)) {
+			single := c.derive(asUser, c.cfg.Addresses[i%len(c.cfg.Addresses)])
+			lanes = append(lanes, &lane{client: single, edge: AnyEdge, connections: 1, service: single})
 		}
 		return lanes
 	}
-	for i := range max(connections, len(c.cfg.Addresses)) {
-		single := c.forAddress(c.cfg.Addresses[i%len(c.cfg.Addresses)])
-		lanes = append(lanes, &lane{client: single, edge: AnyEdge, connections: 1, service: single})
+	for _, id := range c.cfg.Edges {
+		for _, address := range c.cfg.AddressesOf[id] {
+			lanes = append(lanes, &lane{client: c.derive(asUser, address), ownsClient: true, edge: id})
+		}
+		if len(c.cfg.AddressesOf[id]) == 0 {
+			lanes = append(lanes, &lane{client: c, edge: id})
+		}
+	}
+	for i, l := range lanes {
+		l.connections = max(shareOf(connections, i, len(lanes)), 1)
+		l.service = c.derive(asUser, c.cfg.Addresses...)
 	}
 	return lanes
 }
 
+func (l *lane) close() {
+	l.service.Close()
+	if l.ownsClient {
+		l.client.Close()
+	}
+}
+
 // shareOf returns how many of total items go to the lane with index i, if the items are dealt to n lanes in turn.
 func shareOf(total, i, n int) int { return (total - i + n - 1) / n }
-
-// forService returns a new client that connects to the addresses that real clients use.
-func (c *Client) forService() *Client {
-	cfg := c.cfg
-	if cfg.DialShared != nil {
-		cfg.Dial = cfg.DialShared
-	}
-	service := New(cfg)
-	service.counter = c.counter
-	return service
-}
 
 // send sends one request. If edges share an address, a new connection may lead to another edge. That response says
 // nothing about the lane's edge, which may be stalled, so send repeats the request. If the edge is gone, the request goes

@@ -55,7 +55,7 @@ func (c *Client) sendPastCaches(ctx context.Context) []history.Line {
 	lines := make([]history.Line, len(c.cfg.Addresses))
 	var sending sync.WaitGroup
 	for i, address := range c.cfg.Addresses {
-		single := c.forAddress(address)
+		single := c.derive(c.cfg.Dial, address)
 		single.cfg.Request.Uncached = true
 		sending.Go(func() {
 			defer single.Close()

@@ -65,7 +65,7 @@ func describeMeasurement(r *runner.Run) string {
 	case p.Staleness == nil:
 		return fmt.Sprintf("the %s latency of %s was %s", nameOfQuantile(p.Quantile), requests, value)
 	case p.Staleness.Of == experiment.Revoked:
-		return "revoked access kept working for " + value
+		return "revoked access last worked after " + value
 	}
 	return fmt.Sprintf("the bound on the %s staleness of %s was %s", nameOfQuantile(p.Staleness.Quantile), p.Staleness.Of, value)
 }

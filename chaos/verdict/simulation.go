@@ -39,7 +39,8 @@ func addSimulationDoubts(result *evidence.Result, j *runner.Journal) {
 			result.AddDoubt("simulated-time", "The probe %q passed by less than %g ms, and a simulation does not know how long CPUs, "+
 				"disks and TLS handshakes take. Run the experiment without --sim.", r.Name(), machineTime(p))
 		case limitsBandwidth:
-			result.Exclude("The probe %q may be far higher on real processes, because a simulation guesses the sizes of messages.", r.Name())
+			result.AddDoubt("simulated-time", "The probe %q may be far higher on real processes, because a simulation guesses the sizes "+
+				"of messages. Run the experiment without --sim.", r.Name())
 		case r.WouldMiss(value * (1 + simulationError)):
 			result.Exclude("The probe %q may fail on real processes, whose times can be %g%% longer.", r.Name(), 100*simulationError)
 		}

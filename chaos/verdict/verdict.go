@@ -115,6 +115,8 @@ type Config struct {
 	Warnings []string
 	// StaleEdges holds the staleness bound of each edge that has denied requests because of that bound.
 	StaleEdges map[string]time.Duration
+	// EarlyTrouble says how the built-in load failed before the first fault. It is empty if the cluster was healthy.
+	EarlyTrouble string
 	// Traffic describes the user's requests. It is nil if the run cannot have any, as in a simulation.
 	Traffic *usertraffic.Coverage
 	// AddEvidence, if set, adds the doubts, the scope and the limits that only the caller knows.
@@ -197,6 +199,9 @@ func ComputeOutcome(e *experiment.Experiment, j *runner.Journal, guarantees []ch
 			cfg.Warnings = append(cfg.Warnings,
 				"The continuous check ran only at the start of the method. Add pauses, or set frequency to fewer seconds.")
 		}
+	}
+	if cfg.EarlyTrouble != "" {
+		all = discountUnhealthyRun(j, all, guarantees, e.Title, cfg.EarlyTrouble)
 	}
 	if complete && !cfg.IsControl && !slices.ContainsFunc(all, Finding.PreventsPass) {
 		all = markUntestedRun(e, j, all)

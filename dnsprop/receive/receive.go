@@ -131,6 +131,9 @@ func (r *Receiver) degradedMetric() float64 {
 // Instance returns the random ID of the data directory.
 func (r *Receiver) Instance() string { return r.client.Instance() }
 
+// Started returns a channel that is closed when the server begins to answer queries.
+func (r *Receiver) Started() <-chan struct{} { return r.client.Started() }
+
 // Run binds the sockets, follows the control plane and serves until ctx ends.
 func (r *Receiver) Run(ctx context.Context) error {
 	// Bind the sockets first, so that the authorities and resolvers register with the control plane under

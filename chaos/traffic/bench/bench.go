@@ -81,7 +81,11 @@ func Run(ctx context.Context, c Config) (*Report, error) {
 	})
 	defer behind.Close()
 	var report *Report
-	checks := client.WatchAddresses(ctx, c.Target.Addresses, func() { report = c.sendLoad(ctx, record) })
+	watched := c.Target.Addresses
+	if c.Target.Name != "" {
+		watched = append(slices.Clone(watched), c.Target.Name)
+	}
+	checks := client.WatchAddresses(ctx, watched, func() { report = c.sendLoad(ctx, record) })
 	if err := record.Close(); err != nil {
 		return nil, err
 	}
@@ -94,6 +98,8 @@ func Run(ctx context.Context, c Config) (*Report, error) {
 			checks = slices.DeleteFunc(checks, func(a traffic.AddressCheck) bool { return a.Address == client.OwnAddress(edge) })
 		}
 	}
+	// The name is no further address, so it is listed only as the cause of failures.
+	checks = slices.DeleteFunc(checks, func(a traffic.AddressCheck) bool { return a.Address == c.Target.Name && a.Failures == 0 })
 	report.addresses = checks
 	report.propagation = propagation
 	report.canaryPercent = c.Target.CanaryPercent

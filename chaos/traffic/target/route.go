@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -34,6 +35,8 @@ type Route struct {
 
 	// unserved lists the endpoint's addresses in availability zones that no edge serves, as HOST:PORT.
 	unserved []string
+	// hasPrivateDNS is true if the API's name should lead the client to the endpoint.
+	hasPrivateDNS bool
 	// apiHost is the host of the cluster's API address.
 	apiHost string
 }
@@ -159,6 +162,7 @@ func (c *Caller) useEndpoint(
 		return usageerr.Errorf("%s has no endpoint for APIs: name the endpoint that its clients use with --endpoint", wording.Word(c.From))
 	}
 	r.Through = endpoint.GetVpcEndpointId()
+	r.hasPrivateDNS = endpoint.GetPrivateDnsEnabled() && endpoint.GetVpcId() == r.Client.VPC && endpoint.GetState() == "available"
 	interfaces, err := ec2.DescribeNetworkInterfaces(ctx, &ec2v1.DescribeNetworkInterfacesRequest{
 		NetworkInterfaceIds: endpoint.GetNetworkInterfaceIds(),
 	})
@@ -166,15 +170,8 @@ func (c *Caller) useEndpoint(
 		return err
 	}
 	for _, eni := range interfaces.GetNetworkInterfaces() {
-		served := len(edges) == 0
-		for _, edge := range edges {
-			if serves(edge, eni) {
-				served = true
-				config.Edges = append(config.Edges, edge.GetId())
-			}
-		}
 		address := net.JoinHostPort(eni.GetPrivateIpAddress(), "443")
-		if served {
+		if isServed := addEdgesOf(eni, address, edges, config); isServed || len(edges) == 0 {
 			config.Addresses = append(config.Addresses, address)
 		} else {
 			r.unserved = append(r.unserved, address)
@@ -185,10 +182,26 @@ func (c *Caller) useEndpoint(
 			": start an edge with --az for its zone, or with --endpoint-listener for its address; " +
 			"edges behind a load balancer with the PROXY protocol cannot be measured")
 	}
-	slices.Sort(config.Edges)
-	config.Edges = slices.Compact(config.Edges)
 	return nil
 }
+
+// addEdgesOf adds the edges that serve an interface of an endpoint to config, and reports whether there are any.
+func addEdgesOf(eni *ec2v1.NetworkInterface, address string, edges []*adminv1.Place, config *traffic.Config) (isServed bool) {
+	if config.AddressesOf == nil {
+		config.AddressesOf = map[string][]string{}
+	}
+	for _, edge := range edges {
+		if serves(edge, eni) {
+			isServed = true
+			config.AddressesOf[edge.GetId()] = append(config.AddressesOf[edge.GetId()], address)
+		}
+	}
+	config.Edges = slices.Sorted(maps.Keys(config.AddressesOf))
+	return isServed
+}
+
+// canResolve reports whether this process can ask the client's resolver. On a real network, the machine's own DNS decides.
+func (r *Route) canResolve() bool { return !r.Client.Real && r.Client.Resolver.Port() != 0 }
 
 // chooseEndpoint returns the endpoint that --endpoint names, or else an endpoint in the client's VPC. It
 // prefers the endpoint that the API's default name resolves to, and then an associated endpoint.

@@ -16,6 +16,8 @@ type Target struct {
 	Client *traffic.Client
 	// Addresses lists the addresses that must accept connections, as HOST:PORT.
 	Addresses []string
+	// Name is the HOST:PORT that new connections resolve. It is empty if they bypass DNS.
+	Name string
 	// Found holds what is known before the load, such as the parts of a real client's path that the requests bypass.
 	Found evidence.Result
 	// CanaryPercent is the share of the requests that go to the stage's canary.
@@ -27,8 +29,8 @@ type Target struct {
 	chosenEndpoint bool
 }
 
-// OpenStage connects to an API's stage. Requests to a stage bypass DNS, so for a private API it compares the
-// endpoint's addresses with those that a real client gets for the API's name.
+// OpenStage connects to an API's stage. Requests bypass DNS unless the endpoint has private DNS, so for a private API
+// it compares the endpoint's addresses with those that a real client gets for the API's name.
 func (c *Caller) OpenStage(ctx context.Context, api *API) (*Target, error) {
 	places, err := c.listPlaces(ctx)
 	if err != nil {
@@ -40,6 +42,9 @@ func (c *Caller) OpenStage(ctx context.Context, api *API) (*Target, error) {
 	}
 	target := &Target{Client: r.Edges, Addresses: slices.Clone(r.Edges.Addresses()), chosenEndpoint: c.Endpoint != ""}
 	host := r.Edges.Request().Host
+	if r.hasPrivateDNS && !target.chosenEndpoint && r.canResolve() {
+		target.Name = r.Edges.UseName(&r.Client, 443)
+	}
 	switch answer := r.ExplainRequest(ctx, adminv1.NewAdminClient(c.Conn), &target.Found); {
 	case r.Through == "":
 		target.Found.AddLimit("The name %s was not resolved, because requests went directly to the edges.", host)
@@ -57,7 +62,7 @@ func (c *Caller) OpenStage(ctx context.Context, api *API) (*Target, error) {
 
 // compareName records where the addresses of the API's name differ from the addresses that get the load.
 func (t *Target) compareName(name string, resolved []netip.AddrPort, r *Route) {
-	if len(resolved) == 0 {
+	if len(resolved) == 0 && t.Name == "" {
 		t.Found.Exclude("The name %s does not resolve in %s, so clients that use it fail. Requests went directly to %s.",
 			name, r.Client.VPC, r.Through)
 	}

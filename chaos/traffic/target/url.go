@@ -84,7 +84,7 @@ func (c *Caller) OpenURL(ctx context.Context, u URL) (*Target, error) {
 		config.Addresses = nil
 		r.usePublicAddresses(edges, &config)
 	default:
-		if config.Edges, err = edgesAt(ctx, ec2v1.NewEC2Client(c.Conn), addresses, edges); err != nil {
+		if err := addEdgesAt(ctx, ec2v1.NewEC2Client(c.Conn), addresses, edges, &config); err != nil {
 			return nil, err
 		}
 	}
@@ -95,6 +95,9 @@ func (c *Caller) OpenURL(ctx context.Context, u URL) (*Target, error) {
 	}
 	target := &Target{Client: client, Addresses: client.Addresses(), IsURL: true}
 	ExcludeAll(&target.Found, r.Client.DescribeUncovered(target.Addresses))
+	if _, err := netip.ParseAddr((&url.URL{Host: u.Request.Host}).Hostname()); err != nil && r.canResolve() {
+		target.Name = client.UseName(&r.Client, u.port)
+	}
 	addPathDoubts(&target.Found, paths, u.Request)
 	target.describeStage(c.stageOfURL(ctx, u.Request))
 	target.checkName(ctx, adminv1.NewAdminClient(c.Conn), u.Request.Host, r.Client.VPC)
@@ -202,29 +205,23 @@ func addressesOf(answer *adminv1.ExplainConnectionResponse, port uint16) []netip
 	return slices.Compact(addresses)
 }
 
-// edgesAt returns the edges that serve those of the addresses that belong to the caller's endpoints for APIs.
-func edgesAt(ctx context.Context, ec2 ec2v1.EC2Client, addresses []netip.AddrPort, edges []*adminv1.Place) ([]string, error) {
+// addEdgesAt adds the edges that serve those of the addresses that belong to the caller's endpoints for APIs.
+func addEdgesAt(ctx context.Context, ec2 ec2v1.EC2Client, addresses []netip.AddrPort, edges []*adminv1.Place, config *traffic.Config) error {
 	endpoints, err := apiEndpoints(ctx, ec2)
 	if err != nil || len(endpoints) == 0 {
-		return nil, err
+		return err
 	}
 	query := &ec2v1.DescribeNetworkInterfacesRequest{}
 	for _, endpoint := range endpoints {
 		query.NetworkInterfaceIds = append(query.NetworkInterfaceIds, endpoint.GetNetworkInterfaceIds()...)
 	}
 	interfaces, err := ec2.DescribeNetworkInterfaces(ctx, query)
-	if err != nil {
-		return nil, err
-	}
-	var ids []string
 	for _, eni := range interfaces.GetNetworkInterfaces() {
-		used := slices.ContainsFunc(addresses, func(a netip.AddrPort) bool { return a.Addr().String() == eni.GetPrivateIpAddress() })
-		for _, edge := range edges {
-			if used && serves(edge, eni) {
-				ids = append(ids, edge.GetId())
+		for _, address := range addresses {
+			if address.Addr().String() == eni.GetPrivateIpAddress() {
+				addEdgesOf(eni, address.String(), edges, config)
 			}
 		}
 	}
-	slices.Sort(ids)
-	return slices.Compact(ids), nil
+	return err
 }

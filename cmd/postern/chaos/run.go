@@ -28,8 +28,8 @@ type onCluster struct {
 	layout
 	Dir string `env:"POSTERN_CLUSTER_DIR" help:"Directory of a running cluster (see postern cluster up). By default the experiment runs on a new, temporary cluster." placeholder:"DIR" type:"path"`
 	resultFiles
-	Rate *float64 `help:"Operations per second that a typical load client starts. Each process and each service has its own clients. 0 disables the load and the verdicts. The default is 20, or 2 with --sim." placeholder:"N"`
-	Seed uint64   `default:"1" help:"Seed of all random choices." placeholder:"N"`
+	Rate *float64 `help:"Requests per second that the load sends to each service. 0 disables the load and the verdicts. The default is 20, or 2 with --sim." placeholder:"N"`
+	Seed uint64   `default:"1" help:"Seed of the random choices. The jitter and shares of outages and DNS faults have no seed." placeholder:"N"`
 	// again contains the flags that repeat this run, except --seed and --rate.
 	again flags
 	// drawn is true if the faults were chosen at random. The target of such a fault may already have been

@@ -1,0 +1,56 @@
+package chaos
+
+import (
+	"fmt"
+
+	"github.com/posternhq/postern/chaos/calls"
+	"github.com/posternhq/postern/chaos/check"
+	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/measure"
+	"github.com/posternhq/postern/chaos/runner"
+	"github.com/posternhq/postern/chaos/verdict"
+)
+
+// Judge computes the result of a finished run from its journal and its history.
+func (o *Observer) Judge(e *experiment.Experiment, journal *runner.Journal, cfg verdict.Config) *Result {
+	verdicts := o.Checkers.Verdicts()
+	cfg.Warnings = o.Checkers.Warnings()
+	cfg.StaleEdges = o.Checkers.StaleEdges()
+	// No machine can overload a simulation, so its failures are always Postern's.
+	if !cfg.Simulated {
+		cfg.EarlyTrouble = o.describeEarlyTrouble(journal, verdicts)
+	}
+	for i, v := range verdicts {
+		if cfg.EarlyTrouble != "" && v.RestsOnTimeouts() {
+			verdicts[i].Result = check.NotExercised
+			verdicts[i].Why = "this requires a cluster that is healthy before the first fault"
+			verdicts[i].Evidence = nil
+		}
+	}
+	result := newResult(e, journal, verdicts, cfg)
+	result.Summary = o.Measures.Summary(journal.FaultSteps())
+	return result
+}
+
+// maxEarlyErrorPercent is the share of a service's requests that may fail before the first fault. A single request always may.
+const maxEarlyErrorPercent = 5
+
+// describeEarlyTrouble says what went wrong before the first action, or returns an empty string.
+func (o *Observer) describeEarlyTrouble(journal *runner.Journal, verdicts []check.Verdict) string {
+	before := calls.Window{To: measure.Ongoing}
+	if start, found := journal.FirstDisruption(); found {
+		before.To = o.Measures.Offset(start)
+	}
+	for _, service := range measure.Services {
+		stats := o.Measures.Calls.StatsIn(service.Group, before)
+		if service.Group != calls.Own && stats.ErrorCount() > 1 && stats.ErrorRate() > maxEarlyErrorPercent {
+			return fmt.Sprintf("%d of %d %s failed", stats.ErrorCount(), stats.Calls, service.Label)
+		}
+	}
+	for _, v := range verdicts {
+		if v.RestsOnTimeouts() && len(v.Evidence) > 0 && v.Evidence[len(v.Evidence)-1].Return < before.To {
+			return "requests got no response"
+		}
+	}
+	return ""
+}
