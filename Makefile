@@ -169,7 +169,7 @@ chaos: build ## all experiments on real processes, some minutes; CHAOS="-sim 1" 
 
 .PHONY: calibrate
 calibrate: ## the lab's figures, real and simulated, beside an independent client's; CALIBRATE="-only disk" runs some cases
-	$(GO) test -count=1 -v -timeout 20m -run TestCalibrate ./test/calibrate -real $(CALIBRATE)
+	$(GO) test -count=1 -v -timeout 30m -run TestCalibrate ./test/calibrate -real $(CALIBRATE)
 
 # RELEASED holds the image and the chart of the latest recorded release.
 RELEASED = bin/released/$(firstword $(shell tail -n 1 test/release/testdata/releases.txt))

@@ -143,6 +143,16 @@ func ifSmallSkew(f Fault) bool { return f.Time >= 0 && f.Time <= time.Hour && f.
 
 func (f Fault) form() form { return forms[f.Kind][f.Effect] }
 
+// Forms returns a Fault without targets and arguments for each effect of each kind, in no particular order.
+func Forms() (all []Fault) {
+	for kind, effects := range forms {
+		for effect := range effects {
+			all = append(all, Fault{Kind: kind, Effect: effect})
+		}
+	}
+	return all
+}
+
 // Has reports whether the fault has a trait. The zero Fault has no traits.
 func (f Fault) Has(t Trait) bool { return f.form().traits&t != 0 }
 

@@ -1,20 +1,22 @@
 package calibrate
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
-	"math"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"regexp"
+	"strings"
 	"testing"
 	"text/tabwriter"
+	"time"
+
+	"github.com/posternhq/postern/internal/fault"
 )
 
 var (
 	measureReal = flag.Bool("real", false, "compare the lab with the independent client, on real processes")
-	only        = flag.String("only", "", "run only the cases whose names match this regular expression")
+	only        = flag.String("only", "", "run only the cases whose faults match this regular expression")
 )
 
 // These are the shares by which a figure may differ from the client's figure.
@@ -23,76 +25,145 @@ const (
 	simulatedTarget = 0.5
 )
 
-func forEachCase(t *testing.T, run func(*testing.T, calibration)) {
-	selected, err := regexp.Compile(*only)
+// runIfSelected runs a subtest, unless -only excludes it.
+func runIfSelected(t *testing.T, name string, run func(*testing.T)) {
+	selected, err := regexp.MatchString(*only, name)
 	must(t, err)
-	for _, c := range calibrations {
-		if selected.MatchString(c.name) {
-			t.Run(c.name, func(t *testing.T) { run(t, c) })
-		}
+	if selected {
+		t.Run(name, run)
 	}
 }
 
 // In virtual time, a figure must be the injected quantity, apart from the sampling and the model's own small latencies.
 func TestSimulatedFigures(t *testing.T) {
 	l := newLab(t)
-	forEachCase(t, func(t *testing.T, c calibration) {
-		if !c.canBeSimulated() {
-			t.Skip("a simulation has no backends")
+	for _, c := range calibrations {
+		if c.known == nil || !c.parsed(t).Has(fault.Simulated) {
+			continue
 		}
-		got := l.simulate(t, c)
-		margin := c.oneSample() + 0.03*c.high
-		if got < c.low-margin || got > c.high+margin {
-			t.Errorf("%s under %q is %s, want %s", c.probe(), c.fault, c.format(got), c.injected())
-		}
-	})
+		runIfSelected(t, c.String(), func(t *testing.T) {
+			want := c.known
+			seeds := 1
+			if want.kind == recovery {
+				seeds = 3
+			}
+			margin := 0.03 * want.high
+			if want.kind != median {
+				margin += want.resolution()
+			}
+			got := l.simulate(t, c, seeds)(want.figure)
+			if isInRange := got >= want.low-margin && got <= want.high+margin; !isInRange {
+				t.Errorf("%v is %s, want %g to %g", want.figure, want.format(got), want.low, want.high)
+			}
+		})
+	}
+}
+
+// table collects the compared figures.
+type table struct {
+	*tabwriter.Writer
+	rows, differing int
+}
+
+func newTable(heading string) *table {
+	w := &table{Writer: tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)}
+	fmt.Fprintln(w, heading+"\tRESULT")
+	return w
+}
+
+// addRow fails the test if the figures differ, unless knownDifferences has the reason.
+func (w *table) addRow(t *testing.T, agrees bool, name, figure string, values ...string) {
+	w.rows++
+	result := "ok"
+	if !agrees {
+		w.differing++
+		result = cmp.Or(knownDifferences[row{name, figure}], "MISSED")
+	}
+	if result == "MISSED" {
+		t.Errorf("%s differs: %s", figure, strings.Join(values, " | "))
+	}
+	fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", name, figure, strings.Join(values, "\t"), result)
+}
+
+func (w *table) print(t *testing.T) {
+	must(t, w.Flush())
+	fmt.Printf("%d of %d rows differ.\n", w.differing, w.rows)
 }
 
 func TestCalibrate(t *testing.T) {
-	if !*measureReal {
-		t.Skip("it is a benchmark: run make calibrate")
+	if !runsIsolated(t) {
+		return
 	}
-	backend := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-	defer backend.Close()
 	l := newLab(t)
-	l.backend = backend.Listener.Addr().String()
-	dir := t.TempDir()
-	client, err := NewClient(l.startCluster(t, dir), backend.URL)
-	must(t, err)
-	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "CASE\tFAULT\tFIGURE\tINJECTED\tCLIENT\tLAB\tSIMULATION")
-	forEachCase(t, func(t *testing.T, c calibration) {
-		l.command(t, "wait", "--latest", "--api", "http://"+client.addresses.API)
-		must(t, c.request(client))
-		stop := Repeat(func() error { return c.request(client) })
-		defer stop()
-		measured, began := l.run(t, c, "--dir", dir)
-		samples := stop()
-		if c.figure == staleness {
-			samples = client.publications
-		}
-		truth := c.clientFigure(samples, began)
-		judge := func(value, target float64) string {
-			if math.Abs(value-truth) <= max(target*truth, c.oneSample()) {
-				return c.format(value) + " ok"
-			}
-			t.Fail()
-			return c.format(value) + " MISSED"
-		}
-		simulated := "cannot be simulated"
-		if c.canBeSimulated() {
-			simulated = judge(l.simulate(t, c), simulatedTarget)
-		}
-		onProcesses := judge(measured, realTarget)
-		t.Logf("client %s, lab %s, simulation %s", c.format(truth), onProcesses, simulated)
-		fault := c.fault
-		if c.background != "" {
-			fault += ", " + c.background
-		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n",
-			c.name, fault, c.probe(), c.injected(), c.format(truth), onProcesses, simulated)
-	})
-	must(t, table.Flush())
+	results := newTable("FAULT\tFIGURE\tCLIENT\tLAB\tSIMULATION")
+	runIfSelected(t, "no fault", func(t *testing.T) { l.compareWithoutFault(t, results) })
+	for _, c := range calibrations {
+		runIfSelected(t, c.String(), func(t *testing.T) { l.compare(t, c, results) })
+	}
+	results.print(t)
 	fmt.Printf("The lab must be within %g%% or one sample of the client, and the simulation within %g%%.\n",
 		100*realTarget, 100*simulatedTarget)
+}
+
+// witness sends the requests that the figures need while work runs, and returns the samples of each group.
+func witness(client *Client, figures []figure, work func()) map[string]Samples {
+	stops := map[string]func() Samples{}
+	for _, f := range figures {
+		if stops[f.group] == nil {
+			stops[f.group] = Repeat(f.request(client))
+			defer stops[f.group]()
+			// The requests of different groups must not wait for each other's CPU time.
+			time.Sleep(Interval / 3)
+		}
+	}
+	work()
+	samples := map[string]Samples{}
+	for _, f := range figures {
+		samples[f.group] = stops[f.group]()
+		switch {
+		case f.kind == staleness:
+			samples[f.group] = client.publications
+		case f.group == apiCalls || f.group == ownCalls:
+			samples[f.group] = client.curl.samples
+		}
+	}
+	return samples
+}
+
+// compareWithoutFault checks that the default load does not disturb its own figures. The client runs first, and alone.
+func (l lab) compareWithoutFault(t *testing.T, results *table) {
+	dir := t.TempDir()
+	client, _ := l.startCluster(t, dir)
+	// The lab reports its figures by fault, so it gets a fault that changes nothing for its clients.
+	c := calibration{fault: "endpoints all late 1s"}
+	began := time.Now().Add(timeBefore)
+	samples := witness(client, c.figures(t), func() { time.Sleep(timeBefore + faultTime) })
+	measured := l.run(t, c.experiment(), "--dir", dir, "--rate", "20")
+	for _, f := range c.figures(t) {
+		truth := f.valueOf(samples[f.group], began)
+		value := measured.valueOf(f)
+		results.addRow(t, value <= 2*truth, "no fault", f.String(), f.format(truth), f.format(value), "")
+	}
+}
+
+func (l lab) compare(t *testing.T, c calibration, results *table) {
+	var simulated func(figure) float64
+	if c.parsed(t).Has(fault.Simulated) {
+		simulated = l.simulate(t, c, 3)
+	}
+	dir := t.TempDir()
+	client, backend := l.startCluster(t, dir)
+	experiment := strings.NewReplacer(someBackend, backend, someEndpoint, client.endpoint).Replace(c.experiment())
+	var measured output
+	samples := witness(client, c.figures(t), func() { measured = l.run(t, experiment, "--dir", dir) })
+	for _, f := range c.figures(t) {
+		truth := f.valueOf(samples[f.group], measured.began)
+		agrees := f.agrees(measured.valueOf(f), truth, realTarget)
+		inSimulation := "refused"
+		if simulated != nil {
+			inSimulation = f.format(simulated(f))
+			agrees = agrees && f.agrees(simulated(f), truth, simulatedTarget)
+		}
+		results.addRow(t, agrees, c.String(), f.String(), f.format(truth), f.format(measured.valueOf(f)), inSimulation)
+	}
 }

@@ -2,114 +2,158 @@ package calibrate
 
 import (
 	"fmt"
+	"slices"
 	"strings"
-	"time"
-)
+	"testing"
 
-// figure is a kind of measurement. Its value is a probe, with a placeholder for the group of requests.
-type figure string
-
-const (
-	median    figure = "latency: %s p50"
-	slowest   figure = "latency: %s max"
-	errorRate figure = "errors: %s"
-	recovery  figure = "recovery: %s"
-	staleness figure = "staleness: %s max"
-)
-
-const (
-	faultTime   = 4 * time.Second
-	timeAfter   = 2 * time.Second
-	slowNetwork = "links nodes nodes delay 50ms"
+	"github.com/posternhq/postern/internal/fault"
 )
 
 type calibration struct {
-	name string
 	// background, if set, is a fault that lasts for the whole run.
 	background, fault string
-	figure            figure
-	group             string
-	request           func(*Client) error
-	// low and high limit the value that follows from the fault and the cluster's design.
+	// known, if set, is a figure that follows from the fault and the cluster's design.
+	known *knownAnswer
+}
+
+type knownAnswer struct {
+	figure
 	low, high float64
 }
 
-var calibrations = []calibration{
-	// TLS 1.2 takes two round trips, and the request a third.
-	{"edge-delay", "", "links clients edges delay 50ms", median, "edges", (*Client).Call, 300, 300},
-	{"edge-cut", "", "links clients edges cut", errorRate, "edges", (*Client).Call, 100, 100},
-	// A write waits for the entry in flight and for its own entry, and a follower must first forward it.
-	{"node-delay", "", slowNetwork, median, "writes", (*Client).Write, 100, 300},
-	{"leader-disk", "", "disk leader slow 200ms", median, "writes", (*Client).Write, 200, 400},
-	// The followers store an entry only after the leader.
-	{"all-disks", "", "disk nodes slow 200ms", median, "writes", (*Client).Write, 400, 800},
-	// The leader yields after 1.8 s, but gets requests until the health checks of the cluster's address have noticed that.
-	{"hung-disk", "", "disk leader hang", recovery, "writes", (*Client).Write, 1800, 4000},
-	{"failover", slowNetwork, "process leader kill", recovery, "writes", (*Client).Write, 650, 850},
-	{"leader-pause", "", "process leader pause", recovery, "writes", (*Client).Write, 1000, 3000},
-	{"edge-kill", "", "process edge1 kill", errorRate, "edges", (*Client).Call, 0, 0},
-	{"edges-pause", "", "process edges pause", slowest, "edges", (*Client).Call, 4000, 4000},
-	{"backend-slow", "", "backend BACKEND slow 200ms", median, "own", (*Client).Call, 200, 200},
-	{"backend-refuse", "", "backend BACKEND refuse", errorRate, "own", (*Client).Call, 100, 100},
-	{"dns-delay", "", "links clients dns delay 50ms", median, "dns", (*Client).Resolve, 100, 100},
-	{"dns-kill", "", "process dns1 kill", errorRate, "dns", (*Client).Resolve, 100, 100},
-	{"ns-servfail", "", "dns ns1 servfail", errorRate, "ns1", (*Client).AskNameServer, 100, 100},
-	{"ns-lag", "", "dns ns1 lag 2s", staleness, "ns1", (*Client).PublishName, 2000, 2000},
+func known(group string, kind figureKind, low, high float64) *knownAnswer {
+	return &knownAnswer{figure{group, kind}, low, high}
 }
 
-func (c calibration) canBeSimulated() bool { return c.group != "own" }
+const (
+	slowNetwork = "links nodes nodes delay 50ms"
+	// These stand for the address of the API's backend, and for the id of its endpoint.
+	someBackend  = "127.0.0.1:1"
+	someEndpoint = "vpce-00000000000000001"
+)
 
-func (c calibration) probe() string { return fmt.Sprintf(string(c.figure), c.group) }
+var calibrations = []calibration{
+	{fault: "links clients edges cut", known: known(apiCalls, errorRate, 100, 100)},
+	{fault: "links leader followers blackhole"},
+	{fault: "link edges nodes firewall"},
+	// TLS 1.2 takes two round trips, and the request a third.
+	{fault: "links clients edges delay 50ms", known: known(apiCalls, median, 300, 300)},
+	{fault: "links clients dns delay 50ms", known: known(queries, median, 100, 100)},
+	// A write waits for the entry in flight and for its own entry, and a follower must first forward it.
+	{fault: slowNetwork, known: known(writes, median, 100, 300)},
+	{fault: "links clients edges loss 15%"},
+	{fault: "links clients dns duplicate 50%"},
+	{fault: "links clients dns reorder 20%"},
+	{fault: "links clients edges corrupt 100%"},
+	{fault: "links clients edges reset"},
+	{fault: "links clients edges rate 5KB"},
 
-func (c calibration) experiment(backend string) string {
+	{fault: "disk leader slow 200ms", known: known(writes, median, 200, 400)},
+	// The followers store an entry only after the leader.
+	{fault: "disk nodes slow 200ms", known: known(writes, median, 400, 800)},
+	// The leader yields after 1.8 s, but gets requests until the health checks of the cluster's address have noticed that.
+	{fault: "disk leader hang", known: known(writes, recovery, 1800, 4000)},
+	{fault: "disk nodes full"},
+	{fault: "disk follower read-error"},
+	{fault: "disk follower torn"},
+	{fault: "disk follower lost"},
+	{fault: "disk edge1 flip"},
+
+	{fault: "process edge1 kill", known: known(apiCalls, errorRate, 0, 0)},
+	{fault: "process dns1 kill", known: known(queries, errorRate, 100, 100)},
+	{fault: "process leader pause", known: known(writes, recovery, 1000, 3000)},
+	{fault: "process edges pause", known: known(apiCalls, slowest, 4000, 4000)},
+	{fault: "process follower loop 1s"},
+	{fault: "process follower memory 10MB"},
+
+	{fault: "clock leader jump +10m"},
+	{fault: "clock edges rate 2"},
+	{fault: "snapshots edges corrupt"},
+	{fault: "snapshots edges unsigned"},
+	{fault: "snapshots edges uncompilable"},
+	{fault: "snapshots edges old"},
+	{fault: "certificate edge1 expired"},
+	{fault: "certificate follower wrong-name"},
+
+	{fault: "backend " + someBackend + " slow 200ms"},
+	{fault: "backend " + someBackend + " refuse"},
+	{fault: "backend " + someBackend + " cut 5B"},
+
+	{fault: "dns all down"},
+	{fault: "dns all servfail", known: known(nameServer, errorRate, 100, 100)},
+	{fault: "dns all slow 300ms"},
+	{fault: "dns ns1 lag 2s", known: known(nameServer, staleness, 2000, 2000)},
+	{fault: "dns ns1 lost"},
+	{fault: "dns ns1 reorder"},
+
+	{fault: "zone us-west-2b down"},
+	{fault: "zone us-west-2b slow 500ms", known: known(apiCalls, slowest, 500, 500)},
+	{fault: "region us-west-2 down"},
+	{fault: "endpoint " + someEndpoint + " down"},
+	{fault: "endpoint " + someEndpoint + " slow 300ms"},
+	{fault: "endpoint " + someEndpoint + " status 503"},
+
+	{background: slowNetwork, fault: "process leader kill", known: known(writes, recovery, 650, 850)},
+	{background: "links clients dns delay 50ms", fault: "links clients edges delay 50ms"},
+	{background: "process n3 kill", fault: "disk n2 slow 200ms"},
+}
+
+// uncalibrated says why a kind of fault has no case.
+var uncalibrated = map[fault.Kind]string{
+	fault.Endpoints:  "it affects only new endpoints, and the load creates its endpoint before the first step",
+	fault.Target:     "the load calls no load balancer; the edges count the user's requests, as in the cases of backends",
+	fault.Function:   "the load calls no function; the edges count the user's requests, as in the cases of backends",
+	fault.Peering:    "the load stays in one VPC, and the lab gives no figures for requests that reach no edge",
+	fault.Attachment: "the load stays in one VPC, and the lab gives no figures for requests that reach no edge",
+}
+
+func TestEveryFaultHasACase(t *testing.T) {
+	for _, form := range fault.Forms() {
+		hasCase := slices.ContainsFunc(calibrations, func(c calibration) bool {
+			f := c.parsed(t)
+			return f.Kind == form.Kind && f.Effect == form.Effect
+		})
+		if hasReason := uncalibrated[form.Kind] != ""; hasCase == hasReason {
+			t.Errorf("the fault %s %s needs either a case in calibrations or a reason in uncalibrated", form.Kind, form.Effect)
+		}
+	}
+}
+
+func (c calibration) parsed(t *testing.T) fault.Fault {
+	f, err := fault.Parse(c.fault)
+	must(t, err)
+	return f
+}
+
+func (c calibration) String() string { return strings.TrimPrefix(c.background+", "+c.fault, ", ") }
+
+// figures lists what the case compares.
+func (c calibration) figures(t *testing.T) (all []figure) {
+	groups := []string{apiCalls, writes, queries}
+	if c.parsed(t).Kind == fault.Backend {
+		// The load's API has no backend, so the lab measures curl's requests at the edges.
+		groups[0] = ownCalls
+	}
+	for _, group := range groups {
+		all = append(all, figure{group, errorRate}, figure{group, median}, figure{group, recovery})
+	}
+	if c.known != nil && !slices.Contains(all, c.known.figure) {
+		all = append(all, c.known.figure)
+	}
+	return all
+}
+
+func (c calibration) experiment() string {
 	text := "title: calibration\nmethod:\n"
 	if c.background != "" {
 		text += fmt.Sprintf("- {type: action, name: background, provider: {type: postern, fault: %q}}\n", c.background)
 	}
-	text += fmt.Sprintf("- {type: action, name: fault, pauses: {before: 1, after: %g}, provider: {type: postern, fault: %q, for: %v}}\n",
-		(faultTime + timeAfter).Seconds(), strings.ReplaceAll(c.fault, "BACKEND", backend), faultTime)
-	probe := c.probe()
-	if c.figure != recovery {
-		probe += ", period: during"
+	text += fmt.Sprintf("- {type: action, name: fault, pauses: {before: %g, after: %g}, provider: {type: postern, fault: %q, for: %v}}\n",
+		timeBefore.Seconds(), (faultTime + timeAfter).Seconds(), c.fault, faultTime)
+	probe := figure{apiCalls, errorRate}
+	if c.known != nil && c.known.group == nameServer {
+		// The fault's table lacks the figures of a single name server.
+		probe = c.known.figure
 	}
-	return text + fmt.Sprintf("- {type: probe, name: figure, tolerance: [0, 60000], provider: {type: postern, %s}}\n", probe)
-}
-
-// clientFigure computes the figure from the client's requests.
-func (c calibration) clientFigure(all Samples, began time.Time) float64 {
-	during := all.SentBetween(began, began.Add(faultTime))
-	switch c.figure {
-	case median:
-		return during.Latency(0.5)
-	case errorRate:
-		return during.ErrorPercent()
-	case recovery:
-		return all.SentBetween(began, began.Add(faultTime+timeAfter)).RecoverySince(began)
-	}
-	return during.Latency(1)
-}
-
-// oneSample returns how much one request more or less can change the figure.
-func (c calibration) oneSample() float64 {
-	switch c.figure {
-	case median:
-		return 0
-	case errorRate:
-		return 100 * Interval.Seconds() / faultTime.Seconds()
-	}
-	return float64(Interval.Milliseconds())
-}
-
-func (c calibration) format(value float64) string {
-	if c.figure == errorRate {
-		return fmt.Sprintf("%.1f%%", value)
-	}
-	return fmt.Sprintf("%.0f ms", value)
-}
-
-func (c calibration) injected() string {
-	if c.low == c.high {
-		return c.format(c.low)
-	}
-	return fmt.Sprintf("%.0f to %s", c.low, c.format(c.high))
+	return text + fmt.Sprintf("- {type: probe, name: figure, tolerance: [0, 60000], provider: {type: postern, %v, period: during}}\n", probe)
 }

@@ -1,14 +1,12 @@
 // Package calibrate compares the figures of `postern chaos run`, real and simulated, with those of an independent client.
 // `make calibrate` runs the comparison.
 //
-// The client and its statistics use only the standard library, so that they cannot share a bug with the lab.
+// The client and its statistics use only curl and the standard library, so that they cannot share a bug with the lab.
 package calibrate
 
 import (
-	"context"
+	"cmp"
 	"crypto/rand"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"encoding/xml"
 	"errors"
@@ -16,70 +14,99 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
 	"strings"
 	"sync"
 	"time"
 )
 
-const requestTimeout = 5 * time.Second
+const (
+	requestTimeout = 5 * time.Second
+	queryTimeout   = 2 * time.Second
+)
 
 // Addresses are the addresses at which users reach a cluster. CA is the path of its root certificate.
 type Addresses struct {
-	API, Public, DNS, CA string
-	NameServer           string
+	API, DNS, NameServer, CA string
+	EdgePort                 int `json:"edge_port"`
 }
 
 // Client uses a cluster like a loop of curl commands: each request opens a connection, and is not repeated.
 type Client struct {
-	addresses    Addresses
-	nodes, edges *http.Client
-	host         string
-	zonePath     string
+	addresses Addresses
+	nodes     *http.Client
+	curl      *curl
+	// publicHost is the name of a regional API, which the public resolver knows.
+	publicHost    string
+	vpc, endpoint string
+	zonePath      string
 
 	mu sync.Mutex
 	// publications holds the time from the acknowledgment of each new record until the name server returned it.
 	publications Samples
 }
 
-const apiDocument = `{"openapi": "3.0.1", "info": {"title": "calibration", "version": "1"}, "paths": {"/": {"get": {
-	"x-amazon-apigateway-integration": {"type": "http_proxy", "httpMethod": "GET", "uri": %q}}}}}`
+const apiDocument = `{"openapi": "3.0.1", "info": {"title": "calibration", "version": "1"},
+	"x-amazon-apigateway-policy": {"Version": "2012-10-17", "Statement": [
+		{"Effect": "Allow", "Principal": "*", "Action": "execute-api:Invoke", "Resource": "execute-api:/*"}]},
+	"paths": {"/": {"get": {"x-amazon-apigateway-integration": {"type": "http_proxy", "httpMethod": "GET", "uri": %q}}}}}`
 
-// NewClient deploys an API in front of a backend, and creates a hosted zone.
-func NewClient(addresses Addresses, backendURL string) (*Client, error) {
-	certificate, err := os.ReadFile(addresses.CA)
-	if err != nil {
-		return nil, err
-	}
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(certificate)
-	toEdges := &http.Transport{
-		// The lab calls a private API, whose endpoint offers only TLS 1.2.
-		TLSClientConfig:   &tls.Config{RootCAs: roots, MaxVersion: tls.VersionTLS12},
-		DisableKeepAlives: true,
-		DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, network, addresses.Public)
-		},
-	}
+// NewClient deploys a private API in front of a backend, with an endpoint in every zone, and creates a hosted zone.
+// It runs the postern binary only to put curl into the VPC.
+func NewClient(binary string, addresses Addresses, backendURL string) (*Client, error) {
 	c := &Client{
 		addresses: addresses,
 		nodes:     &http.Client{Timeout: requestTimeout, Transport: &http.Transport{DisableKeepAlives: true}},
-		edges:     &http.Client{Timeout: requestTimeout, Transport: toEdges},
 	}
-	return c, errors.Join(c.deployAPI(backendURL), c.createZone())
+	if err := errors.Join(c.createEndpoint(), c.createZone()); err != nil {
+		return nil, err
+	}
+	privateHost, err := c.deployAPI("PRIVATE", backendURL)
+	if err != nil {
+		return nil, err
+	}
+	if c.publicHost, err = c.deployAPI("REGIONAL", backendURL); err != nil {
+		return nil, err
+	}
+	c.curl, err = startCurl(binary, addresses, c.vpc, "https://"+privateHost+"/live")
+	return c, err
 }
 
-func (c *Client) deployAPI(backendURL string) error {
-	body, err := c.post("apigateway", "/restapis?mode=import&endpointConfigurationTypes=REGIONAL", fmt.Sprintf(apiDocument, backendURL))
+// Close ends the client's processes.
+func (c *Client) Close() error { return c.curl.close() }
+
+func (c *Client) deployAPI(endpointType, backendURL string) (host string, err error) {
+	body, err := c.post("apigateway", "/restapis?mode=import&endpointConfigurationTypes="+endpointType, fmt.Sprintf(apiDocument, backendURL))
 	if err != nil {
-		return err
+		return "", err
 	}
 	var api struct{ ID string }
 	if err := json.Unmarshal(body, &api); err != nil {
+		return "", err
+	}
+	_, err = c.post("apigateway", "/restapis/"+api.ID+"/deployments", `{"stageName": "live"}`)
+	return api.ID + ".execute-api.us-west-2.amazonaws.com", err
+}
+
+func (c *Client) createEndpoint() error {
+	var found struct {
+		VPC      string   `xml:"subnetSet>item>vpcId"`
+		Subnets  []string `xml:"subnetSet>item>subnetId"`
+		Endpoint string   `xml:"vpcEndpoint>vpcEndpointId"`
+	}
+	call := func(action string) error {
+		body, err := c.post("ec2", "/?Version=2016-11-15&Action="+action, "")
+		return cmp.Or(err, xml.Unmarshal(body, &found))
+	}
+	if err := call("DescribeSubnets"); err != nil {
 		return err
 	}
-	c.host = api.ID + ".execute-api.us-west-2.amazonaws.com"
-	_, err = c.post("apigateway", "/restapis/"+api.ID+"/deployments", `{"stageName": "live"}`)
+	action := "CreateVpcEndpoint&VpcEndpointType=Interface&ServiceName=com.amazonaws.us-west-2.execute-api&VpcId=" + found.VPC
+	for i, subnet := range found.Subnets {
+		action += fmt.Sprintf("&SubnetId.%d=%s", i+1, subnet)
+	}
+	err := call(action)
+	c.vpc = found.VPC
+	c.endpoint = found.Endpoint
 	return err
 }
 
@@ -125,17 +152,19 @@ func (c *Client) Write() error {
 	return err
 }
 
-// Call calls the API.
-func (c *Client) Call() error {
-	_, err := readResponse(c.edges.Get("https://" + c.host + "/live"))
-	return err
+// Call calls the private API by its name, with curl.
+func (c *Client) Call() error { return c.curl.get() }
+
+// Resolve asks the public resolver for an API's address. Like a stub resolver, it makes two attempts.
+func (c *Client) Resolve() error {
+	if query(c.addresses.DNS, c.publicHost) == nil {
+		return nil
+	}
+	return query(c.addresses.DNS, c.publicHost)
 }
 
-// Resolve asks the public resolver for the API's address.
-func (c *Client) Resolve() error { return query(c.addresses.DNS, c.host) }
-
 // AskNameServer asks the name server for the API's address.
-func (c *Client) AskNameServer() error { return query(c.addresses.NameServer, c.host) }
+func (c *Client) AskNameServer() error { return query(c.addresses.NameServer, c.publicHost) }
 
 const newRecord = `<ChangeResourceRecordSetsRequest><ChangeBatch><Changes><Change><Action>CREATE</Action><ResourceRecordSet>
 	<Name>%s</Name><Type>A</Type><TTL>1</TTL><ResourceRecords><ResourceRecord><Value>192.0.2.1</Value></ResourceRecord></ResourceRecords>
@@ -174,7 +203,7 @@ func query(server, name string) error {
 		return err
 	}
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(requestTimeout))
+	conn.SetDeadline(time.Now().Add(queryTimeout))
 	if _, err := conn.Write(message); err != nil {
 		return err
 	}

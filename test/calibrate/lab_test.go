@@ -1,10 +1,16 @@
 package calibrate
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"math"
+	"net/http"
+	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -14,7 +20,7 @@ import (
 )
 
 // lab runs the binary, and reads its output as a user's script would.
-type lab struct{ binary, backend string }
+type lab struct{ binary string }
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -44,9 +50,39 @@ func (l lab) command(t *testing.T, args ...string) {
 	}
 }
 
-func (l lab) startCluster(t *testing.T, dir string) Addresses {
+// runsIsolated reports whether the test runs in its own network and mount namespaces. Otherwise it runs the test there.
+func runsIsolated(t *testing.T) bool {
+	if !*measureReal {
+		t.Skip("it is a benchmark: run make calibrate")
+	}
+	const marker = "POSTERN_TEST_CALIBRATE_ISOLATED"
+	if os.Getenv(marker) != "" {
+		must(t, shell("ip link set lo up"))
+		return true
+	}
+	flags := []string{"--net", "--mount"}
+	if os.Getuid() != 0 {
+		flags = append(flags, "--map-root-user")
+	}
+	again := exec.CommandContext(t.Context(), "unshare", slices.Concat(flags, os.Args, []string{"-test.run=^" + t.Name() + "$"})...)
+	again.Env = append(os.Environ(), marker+"=1")
+	again.Stdout = os.Stdout
+	again.Stderr = os.Stderr
+	must(t, again.Run())
+	return false
+}
+
+func shell(command string) error {
+	if output, err := exec.Command("sh", "-ec", command).CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w: %s", command, err, output)
+	}
+	return nil
+}
+
+// startCluster starts a cluster and a backend. It returns a client whose calls succeed, and the backend's address.
+func (l lab) startCluster(t *testing.T, dir string, flags ...string) (*Client, string) {
 	t.Cleanup(func() { l.command(t, "cluster", "down", "--dir", dir) })
-	l.command(t, "cluster", "up", "--dir", dir, "--ports", "auto", "--dns-profile", "instant")
+	l.command(t, append([]string{"cluster", "up", "--dir", dir, "--ports", "auto", "--dns-profile", "instant"}, flags...)...)
 	var state struct {
 		Addresses Addresses
 		Members   []struct{ Authorities int }
@@ -57,75 +93,101 @@ func (l lab) startCluster(t *testing.T, dir string) Addresses {
 			state.Addresses.NameServer = fmt.Sprint("127.0.0.1:", m.Authorities)
 		}
 	}
-	return state.Addresses
+	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "calibration") }))
+	t.Cleanup(backend.Close)
+	client, err := NewClient(l.binary, state.Addresses, backend.URL)
+	must(t, err)
+	t.Cleanup(func() { must(t, client.Close()) })
+	l.command(t, "wait", "--latest", "--api", "http://"+state.Addresses.API)
+	must(t, errors.Join(client.Call(), client.Resolve()))
+	return client, backend.Listener.Addr().String()
 }
 
-// simulate returns the simulated figure. A recovery depends on random timeouts, so it is the median of several seeds.
-func (l lab) simulate(t *testing.T, c calibration) float64 {
-	values := make([]float64, 1)
-	if c.figure == recovery {
-		values = make([]float64, 3)
+// simulate returns the median of each figure over some seeds, because a recovery depends on random timeouts.
+func (l lab) simulate(t *testing.T, c calibration, seeds int) func(figure) float64 {
+	runs := make([]output, seeds)
+	for i := range runs {
+		runs[i] = l.run(t, c.experiment(), "--sim", "--dns-profile", "instant", "--seed", fmt.Sprint(i+1))
 	}
-	for i := range values {
-		values[i], _ = l.run(t, c, "--sim", "--dns-profile", "instant", "--seed", fmt.Sprint(i+1))
+	return func(f figure) float64 {
+		slices.SortFunc(runs, func(a, b output) int { return cmp.Compare(a.valueOf(f), b.valueOf(f)) })
+		return runs[len(runs)/2].valueOf(f)
 	}
-	slices.Sort(values)
-	return values[len(values)/2]
 }
 
-// run returns the lab's figure, and the time at which the fault was in force.
-func (l lab) run(t *testing.T, c calibration, flags ...string) (value float64, began time.Time) {
+func (l lab) run(t *testing.T, experiment string, flags ...string) (printed output) {
 	file := filepath.Join(t.TempDir(), "experiment.yaml")
 	out := filepath.Join(t.ArtifactDir(), filepath.Base(filepath.Dir(file)))
-	must(t, os.WriteFile(file, []byte(c.experiment(l.backend)), 0o600))
-	args := []string{"chaos", "run", file, "-o", "json", "--out", out, "--rate", fmt.Sprint(1 / Interval.Seconds())}
+	must(t, os.WriteFile(file, []byte(experiment), 0o600))
+	args := []string{"chaos", "run", file, "-o", "json", "--out", out}
+	if !slices.Contains(flags, "--rate") {
+		args = append(args, "--rate", fmt.Sprint(1/Interval.Seconds()))
+	}
 	// The exit code does not matter, because the client's failed requests make a run inconclusive.
 	result, err := clusters.Run(t.Context(), l.binary, append(args, flags...)...)
 	must(t, err)
-	var printed output
-	if err := json.Unmarshal([]byte(result.Stdout), &printed); err != nil || len(printed.Outcome.Probes) == 0 {
+	if err := json.Unmarshal([]byte(result.Stdout), &printed); err != nil || len(printed.Faults) == 0 {
 		t.Fatalf("the run has no result: %v %+v", err, result)
-	}
-	found := printed.figureOf(c)
-	if found == nil {
-		t.Fatalf("the run has no figure: %s", printed.Outcome.Sentence)
 	}
 	var journal struct{ Run []struct{ End time.Time } }
 	readJSON(t, filepath.Join(out, "journal.json"), &journal)
 	// Only the probe follows the fault.
-	return *found, journal.Run[len(journal.Run)-2].End
+	printed.began = journal.Run[len(journal.Run)-2].End
+	return printed
 }
 
 type output struct {
 	Outcome struct {
-		Sentence string
-		Probes   []struct{ Value *float64 }
+		Probes []struct{ Value float64 }
 	}
 	Faults []struct {
 		Services []struct {
 			Requests string
 			Periods  map[string]struct {
-				ErrorPercent *float64 `json:"error_percent"`
-				P50, Max     struct{ MS *float64 }
+				ErrorPercent float64 `json:"error_percent"`
+				P50, Max     latency
+			}
+			Recovery struct {
+				State string
+				Time  float64 `json:"time_ms"`
 			}
 		}
 	}
+	// began is the time at which the last fault was in force.
+	began time.Time
 }
 
-// figureOf prefers the fault's table to the probe, because a probe of the edges includes the independent client's requests.
-func (o output) figureOf(c calibration) *float64 {
-	for _, fault := range o.Faults {
-		for _, service := range fault.Services {
-			switch during := service.Periods["during"]; {
-			case service.Requests != c.group:
-			case c.figure == median:
-				return during.P50.MS
-			case c.figure == slowest:
-				return during.Max.MS
-			case c.figure == errorRate:
-				return during.ErrorPercent
-			}
+type latency struct {
+	MS     float64
+	Failed bool
+}
+
+func (l latency) value() float64 {
+	if l.Failed {
+		return math.Inf(1)
+	}
+	return l.MS
+}
+
+// valueOf returns a figure of the last fault, or NaN if the run lacks the figure.
+func (o output) valueOf(f figure) float64 {
+	if f.group == nameServer {
+		return o.Outcome.Probes[0].Value
+	}
+	for _, service := range o.Faults[len(o.Faults)-1].Services {
+		switch during := service.Periods["during"]; {
+		case service.Requests != f.group:
+		case f.kind == median:
+			return during.P50.value()
+		case f.kind == slowest:
+			return during.Max.value()
+		case f.kind == errorRate:
+			return during.ErrorPercent
+		case service.Recovery.State == "not recovered":
+			return math.Inf(1)
+		case service.Recovery.State != "too few requests":
+			return service.Recovery.Time
 		}
 	}
-	return o.Outcome.Probes[0].Value
+	return math.NaN()
 }

@@ -51,19 +51,20 @@ func (all Samples) SentBetween(from, to time.Time) Samples {
 	return slices.DeleteFunc(slices.Clone(all), func(s *sample) bool { return s.sent.Before(from) || s.sent.After(to) })
 }
 
-// Latency returns a quantile of the latencies of the successful requests.
+// Latency returns a quantile of the latencies. A failed request counts as infinitely slow.
 func (all Samples) Latency(quantile float64) float64 {
-	var latencies []time.Duration
-	for _, s := range all {
-		if !s.failed {
-			latencies = append(latencies, s.ended.Sub(s.sent))
-		}
-	}
-	if len(latencies) == 0 {
+	if len(all) == 0 {
 		return math.NaN()
 	}
+	latencies := make([]float64, len(all))
+	for i, s := range all {
+		latencies[i] = 1000 * s.ended.Sub(s.sent).Seconds()
+		if s.failed {
+			latencies[i] = math.Inf(1)
+		}
+	}
 	slices.Sort(latencies)
-	return 1000 * latencies[int(quantile*float64(len(latencies)-1))].Seconds()
+	return latencies[int(quantile*float64(len(latencies)-1))]
 }
 
 // ErrorPercent returns the share of the requests that failed.
@@ -77,18 +78,17 @@ func (all Samples) ErrorPercent() float64 {
 	return 100 * failed / float64(len(all))
 }
 
-// RecoverySince returns the time until the first response to any request that was sent after the last failed request.
-func (all Samples) RecoverySince(began time.Time) float64 {
-	var responses []time.Duration
-	for _, s := range all {
-		if s.failed {
-			responses = nil
-		} else {
-			responses = append(responses, s.ended.Sub(began))
+// RecoverySince returns the time until the first success among the last affected request and all later requests, or 0 if no
+// request was affected. A request is affected if it failed, or took more than slow milliseconds.
+func (all Samples) RecoverySince(began time.Time, slow float64) float64 {
+	first := math.Inf(1)
+	for _, s := range slices.Backward(all) {
+		if !s.failed {
+			first = min(first, 1000*s.ended.Sub(began).Seconds())
+		}
+		if s.ended.After(began) && (s.failed || 1000*s.ended.Sub(s.sent).Seconds() > slow) {
+			return first
 		}
 	}
-	if len(responses) == 0 {
-		return math.NaN()
-	}
-	return 1000 * slices.Min(responses).Seconds()
+	return 0
 }
