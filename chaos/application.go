@@ -46,7 +46,6 @@ func RunOnApplication(ctx context.Context, app *application.Application, cfg Con
 	if err := errors.Join(err, trial.Close()); err != nil {
 		return nil, err
 	}
-	cfg.Judged.Accept = cfg.Accept
 	cfg.Judged.AddEvidence = func(result *evidence.Result) { app.AddEvidence(result, trial.Recovery) }
 	result := newResult(cfg.Experiment, journal, []check.Verdict{}, cfg.Judged)
 	result.Recovery = trial.Recovery

@@ -57,8 +57,6 @@ type Config struct {
 	Replay bool
 	// Judged contains the options for computing the run's outcome.
 	Judged verdict.Config
-	// Accept names the doubts that do not make the run inconclusive.
-	Accept []string
 	// Command is the command line that repeats the run.
 	Command string
 	// Binary is the path of the postern binary, which is used to run programs inside a VPC. If it is empty,
@@ -216,7 +214,6 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	if cfg.Judging != nil {
 		cfg.Judging()
 	}
-	cfg.Judged.Accept = cfg.Accept
 	traffic.AddUnfinished(users.Unfinished())
 	traffic.ForgetFailures(shown.measures.Calls.BackendFailures())
 	cfg.Judged.Traffic = traffic.Coverage(record.Epoch())

@@ -2,6 +2,7 @@ package chaos
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/posternhq/postern/chaos/calls"
 	"github.com/posternhq/postern/chaos/check"
@@ -27,8 +28,10 @@ func (o *Observer) Judge(e *experiment.Experiment, journal *runner.Journal, cfg 
 			verdicts[i].Evidence = nil
 		}
 	}
+	summary := o.Measures.Summary(journal.FaultSteps())
+	cfg.IsAnswered = e.IsQuestion && slices.ContainsFunc(summary.Effects, func(e measure.Effect) bool { return len(e.Services) > 0 })
 	result := newResult(e, journal, verdicts, cfg)
-	result.Summary = o.Measures.Summary(journal.FaultSteps())
+	result.Summary = summary
 	return result
 }
 

@@ -70,7 +70,7 @@ var outcomes = map[string]struct {
 	"a node dies":                    {method("{type: action, name: look, pauses: {after: 0.5}, provider: {type: process, path: sh, arguments: [-c, 'kill -9 NODE']}}") + "rollbacks: [{type: action, name: start, provider: {type: postern, cluster: start n2}}]", 1, "Failed", `The program "n2" failed: it ended by itself: signal: killed`},
 	"a safeguard stops it":           {"controls: [{name: s, provider: {type: python, module: chaosaddons.controls.safeguards, arguments: {probes: [{type: probe, name: enough, tolerance: 0, provider: {type: process, path: 'false'}}]}}}]\n" + method(open), 2, "Not done", `The safeguard "enough" did not hold: exit code 1 instead of 0`},
 	"a safeguard hangs":              {"controls: [{name: s, provider: {type: python, module: chaosaddons.controls.safeguards, arguments: {probes: [{type: probe, name: shop, frequency: 1, tolerance: 200, provider: {type: http, url: 'SERVER/slow', timeout: 0.2}}]}}}]\n" + method(open), 2, "Not done", `The safeguard "shop" did not hold: no answer within 200ms`},
-	"its only fault is dry":          {hypothesis + method("{type: action, name: kill, dry: true, provider: {type: postern, fault: process leader kill}}"), 2, "Not tested", `"There is a door" was not tested: nothing was broken`},
+	"its only fault is dry":          {hypothesis + method("{type: action, name: kill, dry: true, provider: {type: postern, fault: process leader kill}}"), 2, "Not tested", `confirm the hypothesis "There is a door": nothing was broken`},
 	"a dead probe finds nothing":     {"steady-state-hypothesis: {title: nothing is lost, probes: [{type: probe, name: lost, tolerance: {type: jsonpath, target: stdout, path: '$.lost[*]', count: 0}, provider: {type: process, path: sh, arguments: [-c, exit 28]}}]}\n" + method(open), 2, "Never held", "before the first step, lost: it returned exit code 28 instead of jsonpath"},
 	"a guarantee that nothing broke": {"steady-state-hypothesis: {title: fresh, probes: [{type: probe, name: g, provider: {type: postern, guarantee: 2}}]}\n" + method(open), 2, "Not checked", "guarantee 2 was not exercised"},
 	"nothing was asked":              {method(process("probe", "'true'", "")), 0, "Nothing was tested", ""},
@@ -249,6 +249,10 @@ func agree(t *testing.T, out, junit, terminal string, code int, headline, says s
 	}
 	if good := journal.Status == runner.Completed && !journal.Deviated; good != (code == 0) {
 		t.Errorf("Chaos Toolkit's part of the journal: %s, deviated: %v", journal.Status, journal.Deviated)
+	}
+	if code == 2 {
+		// Only JSON tells the kinds of missing evidence apart.
+		headline = "Inconclusive"
 	}
 	if !strings.Contains(terminal, headline+". "+journal.Outcome.Sentence) {
 		t.Errorf("terminal:\n%s", terminal)

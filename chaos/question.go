@@ -16,6 +16,7 @@ const calmTime = 3 * time.Second
 func ExperimentOfFaults(faults []string, lasts time.Duration, variables map[string]any) []byte {
 	var b strings.Builder
 	fmt.Fprintf(&b, "title: %q\n", strings.Join(faults, ", then "))
+	b.WriteString("extensions: [{name: postern, question: true}]\n")
 	if len(variables) > 0 {
 		b.WriteString("configuration:\n")
 	}

@@ -27,9 +27,11 @@ import (
 // Experiment is a parsed and validated experiment file.
 type Experiment struct {
 	Title, Description string
-	Tags               []string
-	Configuration      map[string]Setting
-	Secrets            map[string]map[string]Setting
+	// IsQuestion is true if the experiment needs no check, because it only asks what its faults do.
+	IsQuestion    bool
+	Tags          []string
+	Configuration map[string]Setting
+	Secrets       map[string]map[string]Setting
 	// Hypothesis is nil if the experiment has no hypothesis.
 	Hypothesis        *Hypothesis
 	Method, Rollbacks []*Activity

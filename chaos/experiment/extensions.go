@@ -35,10 +35,11 @@ func (p *parser) parseExtensions(v *document.Value, e *Experiment) {
 			p.reportMissingKey(v, "name", "the extension has no name")
 		case name.Text == "postern":
 			p.parseStrictMap(v, "the extension postern", keyParsers{
-				"name":    nil,
-				"client":  func(v *document.Value) { e.Client = p.parseClient(v) },
-				"cluster": p.expanding(func(v *document.Value) { e.Cluster = p.parseCluster(v) }),
-				"rate":    p.expanding(func(v *document.Value) { e.Rate = p.parseRate(v) }),
+				"name":     nil,
+				"client":   func(v *document.Value) { e.Client = p.parseClient(v) },
+				"cluster":  p.expanding(func(v *document.Value) { e.Cluster = p.parseCluster(v) }),
+				"rate":     p.expanding(func(v *document.Value) { e.Rate = p.parseRate(v) }),
+				"question": p.boolParser(&e.IsQuestion, "question"),
 				"programs": func(v *document.Value) {
 					p.forEachItem(v, "programs", func(v *document.Value) { e.Programs = append(e.Programs, p.parseProgram(v, e.Programs)) })
 				},

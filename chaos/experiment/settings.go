@@ -336,6 +336,24 @@ func (s Settings) Substitute(v any) any {
 	return v
 }
 
+// ExpandTitle replaces the variables in a title. A secret, or a value that is known only at run time, is replaced by its name.
+func (e *Experiment) ExpandTitle(title string, given map[string]any) string {
+	shown := Settings{}
+	for name, s := range e.Configuration {
+		shown[name] = name
+		if s.Variable == "" && s.Probe == nil {
+			shown[name] = s.Value
+		}
+	}
+	maps.Copy(shown, given)
+	for _, s := range e.orderedSettings() {
+		if _, isPublic := e.Configuration[s.name]; !isPublic {
+			shown[s.name] = s.name
+		}
+	}
+	return shown.expandString(title)
+}
+
 func (s Settings) expandString(text string) string {
 	var out strings.Builder
 	for {

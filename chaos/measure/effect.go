@@ -33,8 +33,8 @@ type Effect struct {
 	// From and To count from the start of the history. To is nil while the fault lasts.
 	From staleness.Duration  `json:"from_ms"`
 	To   *staleness.Duration `json:"to_ms"`
-	// IsBackground is true if the figures include the effects of a later fault.
-	IsBackground bool `json:"includes_later_faults,omitempty"`
+	// HasLaterFaults is true if the figures include the effects of a later fault.
+	HasLaterFaults bool `json:"includes_later_faults,omitempty"`
 	// Services omits the kinds of requests that nobody has sent.
 	Services []ServiceEffect `json:"services"`
 }
@@ -46,6 +46,8 @@ type ServiceEffect struct {
 	Recovery Recovery                      `json:"recovery"`
 	// IsIncomplete is true if the figures come from the edges, and the fault can act before an edge sees a request.
 	IsIncomplete bool `json:"incomplete,omitempty"`
+
+	damage damage
 }
 
 // Figures describes the requests of one period. A figure is nil if there were too few requests for it.
@@ -86,11 +88,11 @@ const minRequestsForP99 = 100
 
 func (s *Set) effectOf(f Fault, samples map[string][]calls.Sample) Effect {
 	e := Effect{
-		Step:         f.Name,
-		Fault:        f.Step.Fault,
-		From:         microseconds(f.During().From),
-		IsBackground: f.IsBackground,
-		Services:     []ServiceEffect{},
+		Step:           f.Name,
+		Fault:          f.Step.Fault,
+		From:           microseconds(f.During().From),
+		HasLaterFaults: f.AloneUntil > 0,
+		Services:       []ServiceEffect{},
 	}
 	if to := f.During().To; to != Ongoing {
 		e.To = new(microseconds(to))
@@ -105,6 +107,7 @@ func (s *Set) effectOf(f Fault, samples map[string][]calls.Sample) Effect {
 			continue
 		}
 		effect := ServiceEffect{Service: service, Periods: map[experiment.Period]Figures{}, Recovery: recoveryOf(f, all)}
+		effect.damage = damageOf(f, effect.Recovery, all)
 		effect.IsIncomplete = service.Group == calls.Own && s.canActUnseen(f)
 		for period, w := range f.Periods {
 			figures := figuresOf(s.Calls.StatsIn(service.Group, w))

@@ -2,6 +2,7 @@ package measure
 
 import (
 	"math"
+	"slices"
 	"testing"
 	"time"
 
@@ -26,6 +27,10 @@ type response struct {
 
 // observe returns the effect of a fault from 5 s to 10 s on a client that sends a request every 100 ms for 20 s.
 func observe(respond func(ms int64) response) ServiceEffect {
+	return record(respond).Summary([]Step{step(5, 10)}).Effects[0].Services[0]
+}
+
+func record(respond func(ms int64) response) *Set {
 	s := &Set{Epoch: epoch}
 	for ms := int64(50); ms < 20_000; ms += 100 {
 		r := respond(ms)
@@ -39,21 +44,42 @@ func observe(respond func(ms int64) response) ServiceEffect {
 			s.Add(line)
 		}
 	}
-	return s.Summary([]Step{step(5, 10)}).Effects[0].Services[0]
+	return s
+}
+
+func failing(from, to int64) func(int64) response {
+	return func(ms int64) response { return response{fails: ms >= from && ms < to} }
+}
+
+func stalled(from, to int64) func(int64) response {
+	return func(ms int64) (r response) {
+		if ms >= from && ms < to {
+			r.extraMs = to - ms
+		}
+		return r
+	}
+}
+
+func slowed(from, to, extraMs int64) func(int64) response {
+	return func(ms int64) (r response) {
+		if ms >= from && ms < to {
+			r.extraMs = extraMs
+		}
+		return r
+	}
+}
+
+// silent sends no requests for a while.
+func silent(from, to int64) func(int64) response {
+	return func(ms int64) (r response) {
+		if ms >= from && ms < to {
+			r.retries = -1
+		}
+		return r
+	}
 }
 
 func TestRecovery(t *testing.T) {
-	failing := func(from, to int64) func(int64) response {
-		return func(ms int64) response { return response{fails: ms >= from && ms < to} }
-	}
-	stalled := func(from, to int64) func(int64) response {
-		return func(ms int64) (r response) {
-			if ms >= from && ms < to {
-				r.extraMs = to - ms
-			}
-			return r
-		}
-	}
 	for _, test := range []struct {
 		name    string
 		respond func(int64) response
@@ -67,6 +93,12 @@ func TestRecovery(t *testing.T) {
 		{"errors to the end", failing(5000, 20_000), "not within 14.95s"},
 		{"a few successes at the end", failing(5000, 19_500), "not within 14.45s"},
 		{"an unrelated hiccup", stalled(14_000, 14_400), "unaffected"},
+		{"errors before the fault", failing(1000, 2000), "unaffected"},
+		{"a small slowdown", slowed(5000, 10_000, 80), "unaffected"},
+		{"a slowdown", slowed(5000, 8000, 150), "3.06s"},
+		{"two requests", silent(5200, 20_000), "too few requests"},
+		{"requests only after the fault", silent(5000, 12_000), "too few requests"},
+		{"requests only late in the fault", silent(5000, 8000), "too few requests"},
 	} {
 		if got := observe(test.respond).Recovery.String(); got != test.want {
 			t.Errorf("%s: got %q, want %q", test.name, got, test.want)
@@ -130,5 +162,93 @@ func TestOwnRequestsUnderUnseenFault(t *testing.T) {
 		if got := s.Summary([]Step{step(5, 10)}).Effects[0].Services[0].IsIncomplete; got != want {
 			t.Errorf("%s: IsIncomplete = %v, want %v", text, got, want)
 		}
+	}
+}
+
+func TestRecoveryAmongSeveralFaults(t *testing.T) {
+	slowing := step(2, 15)
+	slowing.Slows = true
+	for name, c := range map[string]struct {
+		first   Step
+		respond func(int64) response
+		want    string
+	}{
+		"errors of the next fault":       {step(2, 5), failing(8000, 9000), "unaffected"},
+		"errors of an inner fault":       {step(2, 15), failing(8000, 9000), "unaffected"},
+		"a recovery before that fault":   {step(2, 15), failing(2000, 3500), "1.56s"},
+		"a recovery during that fault":   {step(2, 15), failing(2000, 9000), "7.06s"},
+		"requests that still hang":       {step(2, 15), stalled(2500, 9000), "7.01s"},
+		"a slow background":              {slowing, slowed(2000, 15_000, 1500), "see the later faults"},
+		"a slowdown with errors":         {slowing, failing(2000, 3500), "1.56s"},
+		"a slowdown that stops requests": {slowing, stalled(2000, 5000), "3.01s"},
+	} {
+		effects := record(c.respond).Summary([]Step{c.first, step(8, 12)}).Effects
+		if got := effects[0].Services[0].Recovery.String(); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestAnswer(t *testing.T) {
+	everyFifth := func(r response) func(int64) response {
+		return func(ms int64) response {
+			if ms > 5000 && ms < 10_000 && ms%500 == 50 {
+				return r
+			}
+			return response{}
+		}
+	}
+	for want, respond := range map[string]func(int64) response{
+		"Your requests were not affected.":                                    failing(0, 0),
+		"Your requests stopped for 1.51s, and 15 of 50 failed.":               failing(5000, 6500),
+		"Your requests stopped for 4.96s, and 49 of 50 hung for up to 4.96s.": stalled(5000, 10_000),
+		"Your requests slowed from 10ms to 50ms.":                             slowed(5000, 10_000, 40),
+		"10 of your 50 requests failed.":                                      everyFifth(response{fails: true}),
+		"10 of your 50 requests took longer than usual, up to 310ms.":         everyFifth(response{extraMs: 300}),
+		"The effect on your requests could not be measured.":                  silent(5000, 12_000),
+
+		"Your requests stopped for 8.01s, and 80 of 81 failed. They recovered only 3.06s after the fault.": failing(5000, 13_000),
+	} {
+		if got := record(respond).Summary([]Step{step(5, 10)}).Answer(); !slices.Equal(got, []string{want}) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestPercentilesAmongFailures(t *testing.T) {
+	var stats calls.Stats
+	for _, outcome := range []history.Outcome{history.OK, history.OK, history.OK, history.Failed} {
+		stats.Add(history.Line{Outcome: outcome, Return: 1000})
+	}
+	if f := figuresOf(stats); f.P50 != nil || f.ErrorPercent != nil {
+		t.Errorf("four requests gave the figures %+v", f)
+	}
+	stats.Add(history.Line{Outcome: history.Failed})
+	if f := figuresOf(stats); f.P50.String() != "1ms" || f.Max.String() != "failed" || *f.ErrorPercent != 40 {
+		t.Errorf("got the median %v, the maximum %v and %g%% errors, want 1ms, failed and 40%%", f.P50, f.Max, *f.ErrorPercent)
+	}
+}
+
+func TestStalestPlaceCounts(t *testing.T) {
+	s := &Set{Epoch: epoch}
+	s.Add(history.Line{Kind: history.Write, Target: "n1", Outcome: history.OK, Call: 6e6, Return: 6e6, Version: 2})
+	for edge, freshAt := range map[string]int64{"edge1": 7e6, "edge2": 9e6, "edge3": 8e6} {
+		for at := int64(0); at < 12e6; at += 1e5 {
+			s.Add(history.Line{Kind: history.Invoke, Target: edge, Outcome: history.OK, Call: at, Return: at, Version: uint64(1 + at/freshAt)})
+		}
+	}
+	summary := s.StalenessIn(experiment.PeriodDuring, 5e6, 10e6)
+	if got := worstStaleness(summary, history.Edges); got.Place != "edge2" || time.Duration(got.Time).Round(time.Second) != 3*time.Second {
+		t.Errorf("got %v, want 3s at edge2", got)
+	}
+	if got := worstStaleness(summary, history.DNS); got != nil {
+		t.Errorf("DNS got the staleness %v of an edge", got)
+	}
+}
+
+func TestTableOmitsEmptyColumns(t *testing.T) {
+	heading := record(silent(12_000, 20_000)).Summary([]Step{step(5, 10)}).Effects[0].Table()[0]
+	if want := []string{"Clients", "Period", "Requests", "Rate", "Errors", "p50", "Max", "Recovery"}; !slices.Equal(heading, want) {
+		t.Errorf("got %v, want %v", heading, want)
 	}
 }

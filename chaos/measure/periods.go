@@ -23,6 +23,8 @@ type Step struct {
 	Cleared time.Time
 	// IsTimed is true if the fault ends by itself.
 	IsTimed bool
+	// Slows is true if the fault lets its target keep working.
+	Slows bool
 }
 
 // Ongoing is the end of a window that has not ended.
@@ -33,8 +35,8 @@ type Fault struct {
 	Step
 	// Periods lacks experiment.PeriodAfter while the fault lasts, or if another fault has followed at once.
 	Periods map[experiment.Period]calls.Window
-	// IsBackground is true if another fault began while this fault lasted.
-	IsBackground bool
+	// AloneUntil is the start of the first fault that began while this fault lasted, or 0.
+	AloneUntil int64
 	// horizon is the start of the first fault after this fault's end.
 	horizon int64
 }
@@ -82,7 +84,7 @@ func (f *Fault) findPeriods(parts []calls.Window, earlier, later []Fault) {
 			f.horizon = from
 			break
 		}
-		f.IsBackground = true
+		f.AloneUntil = cmp.Or(f.AloneUntil, other.During().From)
 	}
 	if i := sort.Search(len(parts), func(i int) bool { return parts[i].From >= during.To }); i < len(parts) && parts[i].To <= f.horizon {
 		f.Periods[experiment.PeriodAfter] = parts[i]

@@ -30,10 +30,16 @@ type Recovery struct {
 	AfterEnd staleness.Duration `json:"after_end_ms"`
 	// Resolution is the time between two requests. A shorter interruption can go unnoticed.
 	Resolution staleness.Duration `json:"resolution_ms"`
+	// IsBackground is true if the fault was only the setting of a later fault, such as the slow network on which a leader is killed.
+	IsBackground bool `json:"background,omitempty"`
+	// horizon is the end of the time that was examined.
+	horizon int64
 }
 
 func (r Recovery) String() string {
 	switch {
+	case r.IsBackground && r.State != Unaffected:
+		return "see the later faults"
 	case r.State == NotRecovered:
 		return "not within " + r.Time.String()
 	case r.State != Recovered:
@@ -57,15 +63,65 @@ func (s *Set) RecoveryOf(f Fault, group string) Recovery {
 	return recoveryOf(f, s.Calls.SamplesOf(group))
 }
 
-// recoveryOf finds the last request that a fault has affected, up to the next fault. The clients have recovered with the first
+// recoveryOf separates the effect of a fault from that of the faults that began while it lasted. If the requests were not normal
+// by then, the recovery includes the later faults, so that those faults cannot hide the first.
+func recoveryOf(f Fault, all []calls.Sample) Recovery {
+	whole := recoveryUntil(f, f.horizon, all)
+	if f.AloneUntil == 0 {
+		return whole
+	}
+	if f.Slows && keptSucceeding(calls.Window{From: f.During().From, To: f.AloneUntil}, all) {
+		whole.IsBackground = true
+		return whole
+	}
+	limit := min(normalLatency(f, all), StableTime).Microseconds()
+	wasHanging := func(s calls.Sample) bool { return s.Sent < f.AloneUntil-limit && s.Ended >= f.AloneUntil }
+	alone := recoveryUntil(f, f.AloneUntil, all)
+	if (alone.State == Unaffected || alone.State == Recovered) && !slices.ContainsFunc(all, wasHanging) {
+		return alone
+	}
+	return whole
+}
+
+// keptSucceeding reports whether the requests of a window had neither an error nor a pause that their latency does not explain.
+func keptSucceeding(w calls.Window, all []calls.Sample) bool {
+	samples := slices.DeleteFunc(slices.Clone(all), func(s calls.Sample) bool { return !w.Contains(s) })
+	latency := StableTime / 2
+	if len(samples) > 0 {
+		latency = samples[len(samples)-1].Latency()
+	}
+	allowed := (StableTime + 2*latency).Microseconds() + medianGap(all)
+	return !slices.ContainsFunc(samples, calls.Sample.IsError) && longestPause(w, all) <= allowed
+}
+
+// longestPause returns the longest time of a window, in microseconds, from the sending of a request until any request succeeded.
+func longestPause(w calls.Window, samples []calls.Sample) (longest int64) {
+	successes := []int64{w.To}
+	for _, s := range samples {
+		if !s.IsError() {
+			successes = append(successes, s.Ended)
+		}
+	}
+	slices.Sort(successes)
+	for _, s := range samples {
+		if s.Ended >= w.From && s.Sent < w.To {
+			since := max(s.Sent, w.From)
+			next, _ := slices.BinarySearch(successes, since)
+			longest = max(longest, successes[next]-since)
+		}
+	}
+	return longest
+}
+
+// recoveryUntil finds the last request that a fault has affected before the horizon. The clients have recovered with the first
 // success among that request and the later ones.
 //
 // A failed request always counts as affected. A slow request counts only if it follows the start of the fault or another affected
 // request closely, because a busy machine delays single requests at any time.
-func recoveryOf(f Fault, all []calls.Sample) Recovery {
+func recoveryUntil(f Fault, horizon int64, all []calls.Sample) Recovery {
 	during := f.During()
-	samples := slices.DeleteFunc(slices.Clone(all), func(s calls.Sample) bool { return s.Ended < during.From || s.Ended >= f.horizon })
-	r := Recovery{State: Unaffected, Resolution: microseconds(medianGap(samples))}
+	samples := slices.DeleteFunc(slices.Clone(all), func(s calls.Sample) bool { return s.Ended < during.From || s.Ended >= horizon })
+	r := Recovery{State: Unaffected, Resolution: microseconds(medianGap(samples)), horizon: horizon}
 	limit := normalLatency(f, all)
 	closely := max(StableTime, 2*time.Duration(r.Resolution)).Microseconds()
 	last := -1

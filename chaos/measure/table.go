@@ -2,14 +2,14 @@ package measure
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/posternhq/postern/chaos/experiment"
 )
 
-// Columns names the columns of Effect.Rows.
-var Columns = []string{"Clients", "Period", "Requests", "Rate", "Errors", "p50", "p99", "Max", "Stale for", "Recovery"}
+var columns = []string{"Clients", "Period", "Requests", "Rate", "Errors", "p50", "p99", "Max", "Stale for", "Recovery"}
 
 // tooFew stands for a figure that needs more requests.
 const tooFew = "too few"
@@ -20,14 +20,29 @@ func (e Effect) Title() string {
 	if e.To != nil {
 		title += fmt.Sprintf(" to %v", *e.To)
 	}
-	if e.IsBackground {
+	if e.HasLaterFaults {
 		title += ", together with later faults"
 	}
 	return title
 }
 
-// Rows formats the effect as a table for the terminal and the report.
-func (e Effect) Rows() (rows [][]string) {
+// Table formats the effect for the terminal and the report, with a heading. It omits the columns that have no figure.
+func (e Effect) Table() [][]string {
+	rows := e.rows()
+	table := make([][]string, 1+len(rows))
+	for column, name := range columns {
+		if !slices.ContainsFunc(rows, func(row []string) bool { return row[column] != "" && row[column] != tooFew }) {
+			continue
+		}
+		table[0] = append(table[0], name)
+		for i, row := range rows {
+			table[i+1] = append(table[i+1], row[column])
+		}
+	}
+	return table
+}
+
+func (e Effect) rows() (rows [][]string) {
 	for _, s := range e.Services {
 		for _, period := range experiment.Periods {
 			var label, recovery string

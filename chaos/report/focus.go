@@ -128,7 +128,7 @@ func (p *page) stalenessBars(f focus) []template.HTML {
 func (p *page) associationBars() []template.HTML {
 	panel := chart.Panel{Title: "Name servers and resolvers", Clock: ", on the DNS clock"}
 	for _, probe := range p.Outcome.Probes {
-		if probe.Value == nil || probe.Run.PosternProvider().Association == "" {
+		if p := probe.Run.PosternProvider(); probe.Value == nil || p == nil || p.Association == "" {
 			continue
 		}
 		delay := time.Duration(*probe.Value * float64(time.Millisecond))

@@ -18,18 +18,24 @@ const (
 	requestsPerInterval = 5
 )
 
-// interval holds the requests that were sent in one part of the time axis.
+// interval holds the requests of one part of the time axis.
 type interval struct {
 	// at is the middle of the interval, and length its length, in seconds.
 	at, length float64
-	errors     int
-	successes  calls.Durations
+	// errors and successes count the requests that ended in the interval.
+	errors, successes int
+	// sent and latencies describe the requests that began in the interval.
+	sent      int
+	latencies calls.Durations
 }
 
-// intervalsOf divides the time from the first request to the last. The length of the intervals is a round number, so that a
+// intervalsOf divides the time from the first request to the last response. The length of the intervals is a round number, so that a
 // steady rate draws a straight line.
 func intervalsOf(samples []calls.Sample) []interval {
 	first, last := samples[0].Sent, samples[len(samples)-1].Sent
+	for _, s := range samples {
+		last = max(last, s.Ended)
+	}
 	length := (250 * time.Millisecond).Microseconds()
 	for (last-first)/length > int64(min(maxIntervals, max(len(samples)/requestsPerInterval, 1))) {
 		length *= 2
@@ -47,12 +53,14 @@ func intervalsOf(samples []calls.Sample) []interval {
 		}
 		intervals[i] = interval{at: seconds((from + to) / 2), length: seconds(to - from)}
 	}
+	at := func(us int64) *interval { return &intervals[min(int((us-first)/length), len(intervals)-1)] }
 	for _, s := range samples {
-		in := &intervals[min(int((s.Sent-first)/length), len(intervals)-1)]
+		at(s.Sent).sent++
 		if s.IsError() {
-			in.errors++
+			at(s.Ended).errors++
 		} else {
-			in.successes.Add(s.Latency())
+			at(s.Ended).successes++
+			at(s.Sent).latencies.Add(s.Latency())
 		}
 	}
 	return intervals
@@ -102,16 +110,23 @@ func (c *historySummary) timePlot(title string) chart.Plot {
 func (c *historySummary) ratePlot(label string, intervals []interval) chart.Plot {
 	succeeded := chart.Trace{Label: "succeeded", Style: chart.Series(2)}
 	failed := chart.Trace{Label: "failed", Style: chart.Series(1)}
-	var highest float64
+	// Requests that have hung end in one burst, which would flatten the rest of the curve.
+	var ceiling, highest float64
 	for _, in := range intervals {
-		successes := float64(in.successes.Count()) / in.length
-		errors := float64(in.errors) / in.length
-		succeeded.Points = append(succeeded.Points, chart.Point{X: in.at, Y: successes})
-		failed.Points = append(failed.Points, chart.Point{X: in.at, Y: errors})
-		highest = max(highest, successes, errors)
+		ceiling = max(ceiling, 2*float64(in.sent)/in.length)
+	}
+	for _, in := range intervals {
+		add := func(t *chart.Trace, count int) {
+			rate := float64(count) / in.length
+			t.Points = append(t.Points, chart.Point{X: in.at, Y: min(rate, ceiling)})
+			t.IsLowerBound = append(t.IsLowerBound, rate > ceiling)
+			highest = max(highest, min(rate, ceiling))
+		}
+		add(&succeeded, in.successes)
+		add(&failed, in.errors)
 	}
 	p := c.timePlot("Rate of " + label)
-	p.Y = chart.LinearAxis("sent per second", 1.1*highest)
+	p.Y = chart.LinearAxis("finished per second", 1.1*highest)
 	p.Traces = []chart.Trace{succeeded, failed}
 	return p
 }
@@ -127,9 +142,9 @@ func (c *historySummary) latencyPlot(label string, intervals []interval, limit *
 	}
 	for _, in := range intervals {
 		middle, most := math.NaN(), math.NaN()
-		if in.successes.Count() > 0 {
-			middle = calls.Milliseconds(in.successes.Quantile(0.5))
-			most = calls.Milliseconds(in.successes.Quantile(1))
+		if in.latencies.Count() > 0 {
+			middle = calls.Milliseconds(in.latencies.Quantile(0.5))
+			most = calls.Milliseconds(in.latencies.Quantile(1))
 			lowest = min(cmp.Or(lowest, middle), middle)
 			highest = max(highest, most)
 		}

@@ -62,7 +62,6 @@ var pageTemplates = sync.OnceValue(func() *template.Template {
 		"style":       func() template.CSS { return template.CSS(console.Style()) },
 		"class":       func(r verdict.Result) string { return cssClassOf(r.Status()) },
 		"statusClass": cssClassOf,
-		"columns":     func() []string { return measure.Columns },
 		"short": func(d time.Duration) string {
 			if d < 10*time.Millisecond {
 				return d.Round(10 * time.Microsecond).String()

@@ -49,6 +49,7 @@ func (r *execution) runActivity(ctx context.Context, phase Phase, a *experiment.
 	if err == nil {
 		raw, err = r.callProvider(ctx, phase, a, out)
 		out.Output = decodeJSONBody(raw)
+		out.Measurement = a.MeasurementIn(out.Output)
 		r.journal.senders.add(phase, a, now, r.cfg.Sched.Now())
 	}
 	if err == nil && a.Tolerance == nil {

@@ -77,6 +77,7 @@ func (j *Journal) FaultSteps() (steps []measure.Step) {
 			Start:   time.Time(r.Start),
 			End:     time.Time(r.End),
 			IsTimed: r.postern.For > 0,
+			Slows:   r.postern.Fault.Has(fault.Slows),
 		}
 		if r.Injection != nil {
 			step.Fault = r.Injection.Fault.String()

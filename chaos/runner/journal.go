@@ -14,6 +14,7 @@ import (
 // Journal is the record of a run, in the JSON format that Chaos Toolkit's reporting tools read. The check
 // after the rollbacks (Recovered), Programs, Stopped, StoppedBy and Run.Injection are Postern's extensions.
 type Journal struct {
+	// Version must be a semantic version, because the reporting tools parse it.
 	Version      string       `json:"chaoslib-version"`
 	Platform     string       `json:"platform"`
 	Node         string       `json:"node"`
@@ -97,6 +98,8 @@ type Run struct {
 	Uncertainty float64 `json:"uncertainty,omitempty"`
 	// MeasuredStep names the fault to which the output of a probe with a period belongs.
 	MeasuredStep string `json:"measured_step,omitempty"`
+	// Measurement is the number that one of the user's own probes has returned, or nil.
+	Measurement *experiment.Measurement `json:"-"`
 	// MissedDuring is set if a probe has met its tolerance over the whole run, but not during a fault.
 	MissedDuring *Reading `json:"missed_during,omitempty"`
 
@@ -215,7 +218,7 @@ func (t Time) MarshalJSON() ([]byte, error) {
 func newJournal(e *experiment.Experiment, now time.Time) *Journal {
 	host, _ := os.Hostname()
 	return &Journal{
-		Version: "postern " + buildinfo.Version, Platform: runtime.GOOS + "/" + runtime.GOARCH, Node: host,
+		Version: buildinfo.Version + "+postern", Platform: runtime.GOOS + "/" + runtime.GOARCH, Node: host,
 		Experiment: e.Document.Any(), Start: Time(now), Status: Completed,
 		SteadyStates: SteadyStates{During: []*HypothesisCheck{}}, Run: []*Run{}, Rollbacks: []*Run{},
 		senders: &senderLog{},

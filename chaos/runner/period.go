@@ -55,7 +55,7 @@ func (r *execution) measureProbe(ctx context.Context, phase Phase, a *experiment
 	for _, f := range r.faultsOf(p) {
 		value, err := r.measureFault(ctx, f, a, read, out, isInterim)
 		switch {
-		case errors.Is(err, errPeriodAhead), isInterim && errors.As(err, &inconclusiveError{}):
+		case errors.Is(err, errPeriodAhead), errors.Is(err, errBackground), isInterim && errors.As(err, &inconclusiveError{}):
 		case errors.Is(err, errNoPeriod):
 			skipped = err
 		case err != nil:
@@ -70,6 +70,8 @@ func (r *execution) measureProbe(ctx context.Context, phase Phase, a *experiment
 	out.MeasuredStep = worst.Step
 	return worst.Value, nil
 }
+
+var errBackground = errors.New("the fault is only the background of a later fault")
 
 var errNoPeriod = inconclusiveError{errors.New("the run has no such period; add pauses before and after the fault")}
 
@@ -127,8 +129,7 @@ func (r *execution) isWorse(value, other float64, t *experiment.Tolerance) bool 
 	return value > other
 }
 
-// faultsOf returns the faults so far to which a probe applies. Unless it names one, a recovery skips the faults in whose
-// course another fault began, such as the slow network on which a leader is killed.
+// faultsOf returns the faults so far to which a probe applies.
 func (r *execution) faultsOf(p *experiment.Postern) []measure.Fault {
 	if r.cfg.Measures == nil {
 		return nil
@@ -136,12 +137,7 @@ func (r *execution) faultsOf(p *experiment.Postern) []measure.Fault {
 	r.mu.Lock()
 	steps := r.journal.FaultSteps()
 	r.mu.Unlock()
-	return slices.DeleteFunc(r.cfg.Measures.Faults(steps), func(f measure.Fault) bool {
-		if p.Step != "" {
-			return f.Name != p.Step
-		}
-		return p.CallRecovery && f.IsBackground && p.Period != experiment.PeriodAfter
-	})
+	return slices.DeleteFunc(r.cfg.Measures.Faults(steps), func(f measure.Fault) bool { return p.Step != "" && f.Name != p.Step })
 }
 
 // awaitPeriod waits until the probe's faults have ended, as far as they end by themselves. A period without an end must have
@@ -151,6 +147,10 @@ func (r *execution) awaitPeriod(ctx context.Context, p *experiment.Postern) {
 		return
 	}
 	isIncomplete := func(f measure.Fault) bool {
+		if p.CallRecovery && p.Period != experiment.PeriodAfter && p.Step == "" && f.AloneUntil > 0 {
+			// The later fault decides how long to wait.
+			return false
+		}
 		if f.Cleared.IsZero() {
 			return f.IsTimed || r.cfg.Sched.Now().Sub(f.End) < MinTimeAfter
 		}

@@ -84,17 +84,29 @@ func (r *execution) measureCallRecovery(
 func (r *execution) slowestRecovery(ctx context.Context, f measure.Fault, p *experiment.Postern) (measure.Recovery, error) {
 	slowest := measure.Recovery{State: measure.RecoveryUnknown}
 	began := r.cfg.Sched.Now()
+	if p.Period == experiment.PeriodAfter {
+		// The time after the fault's end belongs to every fault that ends then.
+		f.AloneUntil = 0
+	}
+	isBackground := false
 	for _, group := range r.groupsOf(p) {
 		if _, err := r.waitForCallStats(ctx, group, calls.Window{}, began); err != nil {
 			return slowest, err
 		}
 		recovery := r.cfg.Measures.RecoveryOf(f, group)
+		if recovery.IsBackground && p.Step == "" {
+			isBackground = true
+			continue
+		}
 		if recovery.State == measure.NotRecovered {
 			return recovery, nil
 		}
 		if slowest.State == measure.RecoveryUnknown || recovery.Time > slowest.Time {
 			slowest = recovery
 		}
+	}
+	if isBackground && slowest.State == measure.RecoveryUnknown {
+		return slowest, errBackground
 	}
 	return slowest, nil
 }

@@ -12,16 +12,16 @@ import (
 	"github.com/posternhq/postern/internal/display/chart"
 )
 
-// Chart draws a figure over the values. If nothing is varied, it draws the runs from the best to the worst.
+// Chart draws a figure over the values. If nothing is varied, it draws the runs from the lowest to the highest.
 func (s *Summary) Chart(row Row) *chart.Drawing {
 	highest := slices.MaxFunc(row.Cells, func(a, b Cell) int { return cmp.Compare(a.Max, b.Max) }).Max
 	scale := 1.0
-	caption := map[Unit]string{Milliseconds: "milliseconds", Percent: "percent", PerSecond: "per second"}[row.Unit]
+	caption := map[Unit]string{Milliseconds: "milliseconds", Percent: "percent", PerSecond: "per second", Unknown: "value"}[row.Unit]
 	if row.Unit == Milliseconds && highest > 2000 {
 		scale = 0.001
 		caption = "seconds"
 	}
-	p := chart.Plot{Title: row.Name, Y: chart.LinearAxis(caption, scale*highest)}
+	p := chart.Plot{Title: row.Name, Y: chart.LinearAxis(caption, 1.1*scale*highest)}
 	trace := chart.Trace{Label: "median, with the range of the runs", Style: chart.Series(0)}
 	add := func(x float64, c Cell) {
 		point := chart.Point{X: x, Y: scale * c.Median}
@@ -30,13 +30,19 @@ func (s *Summary) Chart(row Row) *chart.Drawing {
 		}
 		trace.Points = append(trace.Points, point)
 		trace.Spreads = append(trace.Spreads, chart.Band{From: scale * c.Min, To: scale * c.Max})
+		trace.IsLowerBound = append(trace.IsLowerBound, c.isLowerBound())
 	}
 	if s.Varied == "" {
-		values := slices.Sorted(slices.Values(valuesOf(s.readings("", row.Name))))
+		readings := s.readings("", row.Name)
+		slices.SortFunc(readings, func(a, b Reading) int { return cmp.Compare(a.Value, b.Value) })
 		p.X = chart.LinearAxis("percent of the runs", 100)
-		trace.Label = fmt.Sprintf("%d runs, from the best to the worst", len(values))
-		for i, value := range values {
-			add(100*float64(i+1)/float64(len(values)), Cell{Runs: 1, Median: value, Min: value, Max: value})
+		trace.Label = fmt.Sprintf("%d runs, from the lowest to the highest", len(readings))
+		for i, r := range readings {
+			cell := Cell{Runs: 1, Median: r.Value, Min: r.Value, Max: r.Value}
+			if r.IsLowerBound {
+				cell.LowerBounds = 1
+			}
+			add(100*float64(i+1)/float64(len(readings)), cell)
 		}
 	} else {
 		p.X = s.valueAxis()

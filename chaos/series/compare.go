@@ -3,6 +3,7 @@ package series
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/posternhq/postern/chaos/estimate"
@@ -16,6 +17,9 @@ type Change string
 const (
 	Worse  Change = "worse"
 	Better Change = "better"
+	// Higher and Lower describe a figure that has no better direction.
+	Higher Change = "higher"
+	Lower  Change = "lower"
 	// Same means that the whole interval is within the figure's resolution.
 	Same       Change = "same"
 	CannotTell Change = "cannot tell"
@@ -60,11 +64,12 @@ func (s *Series) SummarizeAgainst(baseline *Series, main string, maxWorse *float
 	if baseline == nil {
 		return s.Summarize(main)
 	}
+	named := main
 	if rows := baseline.Summarize("").Rows; main == "" && len(rows) > 0 {
 		main = rows[0].Name
 	}
 	summary := s.Summarize(main)
-	summary.compare(baseline, maxWorse)
+	summary.compare(baseline, named, maxWorse)
 	if baseline.Title != s.Title {
 		summary.Sentence += fmt.Sprintf(" The baseline is another experiment, %q.", baseline.Title)
 	}
@@ -75,8 +80,8 @@ func (s *Series) SummarizeAgainst(baseline *Series, main string, maxWorse *float
 //
 // If maxWorse is not nil, a figure may grow by that percentage, or by its resolution if that is more. The main figure and the
 // probes must be shown to stay within the limit. The other figures are many and often noisy, so they count only if they are
-// shown to exceed the limit.
-func (s *Summary) compare(baseline *Series, maxWorse *float64) {
+// shown to exceed the limit. A figure without a better direction fails the gate only if the user has named it.
+func (s *Summary) compare(baseline *Series, named string, maxWorse *float64) {
 	var gate *evidence.Requirement
 	if maxWorse != nil {
 		gate = s.Evidence.Require("No figure is more than %g%% worse than in the baseline", *maxWorse)
@@ -101,18 +106,28 @@ func (s *Summary) compare(baseline *Series, maxWorse *float64) {
 				continue
 			}
 			d := differenceOf(row.Figure, value, before, after)
-			if gate != nil {
-				d.Limit = new(max(d.Baseline**maxWorse/100, d.Resolution))
-				s.checkLimit(gate, d, isRequired)
+			if gate != nil && (isRequired || row.isHigherWorse()) {
+				d.Limit = new(max(math.Abs(d.Baseline)**maxWorse/100, d.Resolution))
+				s.checkLimit(gate, d, isRequired, row.Name == named)
 			}
 			s.Differences = append(s.Differences, d)
 		}
 	}
 	if gate != nil {
+		s.requireProbesOf(baseline, gate)
 		s.Sentence += " " + gate.Detail
 	} else if len(s.Differences) > 0 {
 		worse := max(slices.IndexFunc(s.Differences, func(d Difference) bool { return d.Change == Worse }), 0)
 		s.Sentence += " " + s.describe(s.Differences[worse])
+	}
+}
+
+// requireProbesOf keeps the gate from passing because a probe has stopped returning a number.
+func (s *Summary) requireProbesOf(baseline *Series, gate *evidence.Requirement) {
+	for _, old := range baseline.Summarize("").Rows {
+		if old.Prominence == asked && !slices.ContainsFunc(s.Rows, func(row Row) bool { return row.Name == old.Name }) {
+			gate.Miss("Cannot tell: %q is missing in the new runs.", old.Name)
+		}
 	}
 }
 
@@ -133,12 +148,16 @@ func differenceOf(f Figure, value string, before, after []Reading) Difference {
 	i.Low = estimate.Difference(f.upperBounds(before), valuesOf(after)).Low
 	i.High = estimate.Difference(valuesOf(before), f.upperBounds(after)).High
 	d.Interval = &i
+	rise, fall := Higher, Lower
+	if f.isHigherWorse() {
+		rise, fall = Worse, Better
+	}
 	switch {
 	case i.Low > 0 && i.Center > f.Resolution:
-		d.Change = Worse
+		d.Change = rise
 	case d.isOpen:
 	case i.High < 0 && i.Center < -f.Resolution:
-		d.Change = Better
+		d.Change = fall
 	case i.Low >= -f.Resolution && i.High <= f.Resolution:
 		d.Change = Same
 	}
@@ -156,15 +175,33 @@ func (f Figure) upperBounds(readings []Reading) []float64 {
 	return values
 }
 
-func (s *Summary) checkLimit(gate *evidence.Requirement, d Difference, isRequired bool) {
-	status := evidence.Missing
-	if d.Interval != nil {
-		status = d.Interval.AtMost(*d.Limit)
+// statusOfLimit compares the interval with the limit, which applies in both directions if neither is better.
+func (d Difference) statusOfLimit() evidence.Status {
+	if d.Interval == nil {
+		return evidence.Missing
 	}
-	found := fmt.Sprintf("%s changed by %s, and the limit is +%s", s.subject(d.Name, d.Value), d.describeInterval(), d.Unit.Format(*d.Limit))
+	size := *d.Interval
+	if !d.isHigherWorse() {
+		size = estimate.Interval{Low: max(size.Low, -size.High), Center: math.Abs(size.Center), High: max(size.High, -size.Low)}
+	}
+	return size.AtMost(*d.Limit)
+}
+
+func (s *Summary) checkLimit(gate *evidence.Requirement, d Difference, isRequired, isNamed bool) {
+	status := d.statusOfLimit()
+	limit := "±" + d.Unit.Format(*d.Limit)
+	if d.isHigherWorse() {
+		limit = "+" + d.Unit.Format(*d.Limit)
+	}
+	found := fmt.Sprintf("%s changed by %s, and the limit is %s", s.subject(d.Name, d.Value), d.describeInterval(), limit)
 	switch {
-	case status == evidence.Failed:
+	case status == evidence.Failed && d.isHigherWorse():
 		gate.Fail("Worse than the baseline: %s.", found)
+	case status == evidence.Failed && isNamed:
+		gate.Fail("Different from the baseline: %s.", found)
+	case status == evidence.Failed:
+		gate.Miss("Cannot tell which direction is worse: %s. If lower is better, begin the probe's range at 0; "+
+			"to fail on either change, name it with --figure.", found)
 	case !isRequired:
 	case d.Interval == nil:
 		gate.Miss("%s", s.describe(d))
@@ -193,6 +230,8 @@ func (s *Summary) describe(d Difference) string {
 	verdicts := map[Change]string{
 		Worse:      "Worse than the baseline",
 		Better:     "Better than the baseline",
+		Higher:     "Higher than the baseline",
+		Lower:      "Lower than the baseline",
 		Same:       "The same as the baseline",
 		CannotTell: "Cannot tell",
 	}

@@ -3,6 +3,7 @@ package series
 import (
 	"math"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/posternhq/postern/chaos/calls"
@@ -20,6 +21,8 @@ const (
 	Milliseconds Unit = "ms"
 	Percent      Unit = "%"
 	PerSecond    Unit = "/s"
+	// Unknown is the unit of the user's own measurements.
+	Unknown Unit = ""
 )
 
 // Format formats a value of the unit for people.
@@ -29,6 +32,8 @@ func (u Unit) Format(value float64) string {
 		return "0"
 	case value < 0:
 		return "-" + u.Format(-value)
+	case u == Unknown && value < 1000:
+		return strconv.FormatFloat(value, 'g', 4, 64)
 	case u == Milliseconds && value >= 10:
 		return staleness.Duration(value * float64(time.Millisecond)).String()
 	}
@@ -48,7 +53,7 @@ const (
 	asked
 )
 
-// Figure is something that every run measures. Higher values are worse.
+// Figure is something that every run measures.
 type Figure struct {
 	// Name is the name of a probe, or a name such as "writes p50 during".
 	Name       string     `json:"name"`
@@ -58,7 +63,12 @@ type Figure struct {
 	Resolution float64 `json:"resolution"`
 	// IsLatency is true if a lower bound stands for a failed request.
 	IsLatency bool `json:"latency,omitempty"`
+	// HasFloor is true for a measurement of the user that must not fall to zero, such as a throughput.
+	HasFloor bool `json:"has_floor,omitempty"`
 }
+
+// isHigherWorse reports whether the figure has a better direction. A rate rises with retries, but also with speed.
+func (f Figure) isHigherWorse() bool { return f.Unit != PerSecond && !f.HasFloor }
 
 // Reading is the value of a figure in one run.
 type Reading struct {
@@ -76,6 +86,9 @@ const (
 // writesStopped names the longest time in which no node acknowledged a write.
 const writesStopped = "writes stopped"
 
+// revokedAccess names the longest time after a revocation at which an edge still allowed a request.
+const revokedAccess = "revoked access"
+
 func milliseconds[D ~int64](d D) float64 { return calls.Milliseconds(time.Duration(d)) }
 
 // readingList holds one reading for each figure.
@@ -83,34 +96,54 @@ type readingList []Reading
 
 // add adds a reading. If several faults have a reading of the same figure, the worst one counts.
 func (l *readingList) add(f Figure, value float64, isLowerBound bool) {
-	r := Reading{Figure: f, Value: math.Round(1000*value) / 1000, IsLowerBound: isLowerBound}
-	switch i := slices.IndexFunc(*l, func(other Reading) bool { return other.Name == f.Name }); {
-	case i < 0:
-		*l = append(*l, r)
-	case value > (*l)[i].Value:
-		(*l)[i] = r
+	r := Reading{Figure: f, Value: value, IsLowerBound: isLowerBound}
+	if f.Unit != Unknown {
+		r.Value = math.Round(1000*value) / 1000
 	}
+	i := slices.IndexFunc(*l, func(other Reading) bool { return other.Name == f.Name })
+	if i < 0 {
+		*l = append(*l, r)
+		return
+	}
+	worst := &(*l)[i]
+	isLowerBound = isLowerBound || worst.IsLowerBound
+	if r.Value > worst.Value {
+		*worst = r
+	}
+	worst.IsLowerBound = isLowerBound
+}
+
+func figureOf(probe verdict.Probe) Figure {
+	f := Figure{Name: probe.Name, Unit: Milliseconds, Prominence: asked}
+	switch p := probe.Run.PosternProvider(); {
+	case p == nil:
+		f.Unit = Unknown
+		f.HasFloor = probe.Run.Measurement.HasFloor
+		if probe.Run.Measurement.IsIncidental {
+			f.Prominence = ordinary
+		}
+	case p.IsErrorRate():
+		f.Unit = Percent
+		f.Resolution = 1
+	case p.Quantile > 0:
+		f.Resolution = medianResolution
+	default:
+		f.Resolution = slowestResolution
+	}
+	return f
 }
 
 // readingsOf returns the figures of a run. It skips the faults that are only the background of another fault.
 func readingsOf(probes []verdict.Probe, summary measure.Summary) []Reading {
 	var l readingList
 	for _, probe := range probes {
-		if probe.Value == nil {
-			continue
+		if probe.Value != nil {
+			l.add(figureOf(probe), *probe.Value, probe.Run.IsLowerBound())
 		}
-		f := Figure{Name: probe.Name, Unit: Milliseconds, Prominence: asked, Resolution: slowestResolution}
-		if p := probe.Run.PosternProvider(); p.IsErrorRate() {
-			f.Unit = Percent
-			f.Resolution = 1
-		} else if p.Quantile > 0 {
-			f.Resolution = medianResolution
-		}
-		l.add(f, *probe.Value, probe.Run.IsLowerBound())
 	}
 	for _, effect := range summary.Effects {
 		for _, service := range effect.Services {
-			if !effect.IsBackground && !service.IsIncomplete {
+			if !service.Recovery.IsBackground && !service.IsIncomplete {
 				l.addRecovery(effect, service)
 				l.addPeriod(service, experiment.PeriodDuring, ordinary)
 				l.addPeriod(service, experiment.PeriodAfter, detail)
@@ -120,6 +153,10 @@ func readingsOf(probes []verdict.Probe, summary measure.Summary) []Reading {
 	if s := summary.Leadership; s.Writes > 0 {
 		isUnfinished := len(s.Stops) > 0 && s.Stops[len(s.Stops)-1].Unfinished
 		l.add(Figure{Name: writesStopped, Unit: Milliseconds, Resolution: milliseconds(s.Resolution)}, milliseconds(s.Longest), isUnfinished)
+	}
+	if p := summary.Staleness.SlowestToRevoke(); p != nil {
+		f := Figure{Name: revokedAccess, Unit: Milliseconds, Resolution: max(milliseconds(p.Interval), slowestResolution)}
+		l.add(f, milliseconds(p.Revoked), false)
 	}
 	return l
 }
@@ -173,7 +210,7 @@ func (l *readingList) addPeriod(service measure.ServiceEffect, period experiment
 // FigureNames returns the names of the figures that the runs of an experiment can have.
 func FigureNames(e *experiment.Experiment) (names []string) {
 	for _, a := range e.Activities() {
-		if p := a.Provider.Postern; p != nil && p.IsMeasurement() {
+		if p := a.Provider.Postern; p != nil && p.IsMeasurement() || a.MayMeasure() {
 			names = append(names, a.Name)
 		}
 	}
@@ -182,5 +219,5 @@ func FigureNames(e *experiment.Experiment) (names []string) {
 			names = append(names, service.Group+" "+name)
 		}
 	}
-	return append(names, "edges staleness during", "dns staleness during", "own rate during", "own rate after", writesStopped)
+	return append(names, "edges staleness during", "dns staleness during", "own rate during", "own rate after", writesStopped, revokedAccess)
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -44,7 +45,7 @@ func (s *Summary) Write(dir string) error {
 
 // records returns a heading, and a record for each figure and value.
 func (s *Summary) records() [][]string {
-	number := func(value float64) string { return strconv.FormatFloat(value, 'f', -1, 32) }
+	number := func(value float64) string { return strconv.FormatFloat(math.Round(value*1e9)/1e9, 'f', -1, 64) }
 	records := [][]string{{"figure", "unit", "value", "median", "min", "max", "runs", "lower_bounds", "failed_runs", "resolution"}}
 	for _, row := range s.Rows {
 		for _, c := range row.Cells {
@@ -70,15 +71,18 @@ func withoutFormula(text string) string {
 	return text
 }
 
+// maxFigures limits the different figures of a baseline.
+const maxFigures = 1000
+
 // Load reads an earlier result from its directory, or from a file with its JSON.
 func Load(path string) (*Series, error) {
 	const advice = "a comparison cannot tell anything from a single run, so name the results of `postern chaos run --repeat 10`"
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		path = filepath.Join(path, jsonFile)
 	}
-	text, err := os.ReadFile(path)
-	if err == nil {
-		text, err = textfile.Decode(text)
+	text, err := textfile.Read(path)
+	if _, isTooLarge := errors.AsType[*textfile.SizeError](err); isTooLarge {
+		return nil, err
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w; %s", err, advice)
@@ -88,8 +92,17 @@ func Load(path string) (*Series, error) {
 		return nil, fmt.Errorf("%s: %w; %s", path, err, advice)
 	}
 	hasOtherValue := func(run Run) bool { return !slices.Contains(s.Values, run.Value) }
-	if len(s.Runs) == 0 || len(s.Runs) > MaxRuns || slices.ContainsFunc(s.Runs, hasOtherValue) {
+	if len(s.Runs) == 0 || max(len(s.Runs), len(s.Values)) > MaxRuns || slices.ContainsFunc(s.Runs, hasOtherValue) {
 		return nil, fmt.Errorf("%s does not hold 1 to %d runs; %s", path, MaxRuns, advice)
+	}
+	names := map[string]bool{}
+	for _, run := range s.Runs {
+		for _, reading := range run.Figures {
+			names[reading.Name] = true
+		}
+	}
+	if len(names) > maxFigures {
+		return nil, fmt.Errorf("%s has more than %d figures", path, maxFigures)
 	}
 	return &s, nil
 }

@@ -22,7 +22,9 @@ const MaxRuns = 1000
 
 // Series holds the finished runs of an experiment.
 type Series struct {
-	Title string `json:"title"`
+	// Title identifies the experiment, and Heading is the title with the values of its variables.
+	Title   string `json:"title"`
+	Heading string `json:"-"`
 	// Varied names the variable or setting that takes the Values. If it is empty, Values holds only the empty string.
 	Varied      string   `json:"varied"`
 	Values      []string `json:"values"`
@@ -42,15 +44,26 @@ type Run struct {
 	// Report is the path of the run's report, relative to the directory of the series.
 	Report  string    `json:"report,omitempty"`
 	Figures []Reading `json:"figures"`
+
+	doubts []evidence.Doubt
 }
 
 // NewRun returns the result of a run, without its value, its seed and its report.
 func NewRun(outcome verdict.Outcome, summary measure.Summary) Run {
 	run := Run{Status: outcome.Evidence.Status(), Warnings: outcome.Warnings, Figures: readingsOf(outcome.Probes, summary)}
+	run.doubts = outcome.Evidence.Doubts
 	if run.Status != evidence.Observed {
 		run.Why = outcome.Sentence
 	}
 	return run
+}
+
+// Doubts returns a result that holds only the doubts of all runs.
+func (s *Series) Doubts() (all evidence.Result) {
+	for _, run := range s.Runs {
+		all.Doubts = append(all.Doubts, run.doubts...)
+	}
+	return all
 }
 
 // Result returns the run's status in a word.

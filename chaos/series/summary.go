@@ -15,6 +15,8 @@ type Summary struct {
 	*Series
 	// Sentence says whether the runs passed, and at which value they began to fail.
 	Sentence string `json:"sentence"`
+	// Answer describes the main figure.
+	Answer string `json:"answer,omitempty"`
 	// Warning summarizes the warnings of the runs, such as a busy machine.
 	Warning string `json:"warning,omitempty"`
 	// FirstFailure is the first value at which a run has failed, or nil.
@@ -68,11 +70,12 @@ func (s *Series) Summarize(main string) *Summary {
 		measured.Miss("No run has measured %q; choose another figure with --figure.", main)
 		summary.Sentence += " " + measured.Detail
 	}
+	summary.Answer = summary.describeMainFigure()
 	return summary
 }
 
 func (s *Series) rowOf(f Figure) Row {
-	row := Row{Figure: Figure{Name: f.Name, Unit: f.Unit, IsLatency: f.IsLatency}}
+	row := Row{Figure: Figure{Name: f.Name, Unit: f.Unit, IsLatency: f.IsLatency, HasFloor: f.HasFloor}}
 	var resolutions []float64
 	for _, value := range s.Values {
 		readings := s.readings(value, f.Name)
@@ -116,7 +119,7 @@ func (r Row) variation() float64 {
 	var medians []float64
 	for _, cell := range r.Cells {
 		// A latency that stands for failures says less than the share of errors.
-		if cell.Runs > 0 && 2*cell.LowerBounds < cell.Runs {
+		if cell.Runs > 0 && !cell.isLowerBound() {
 			medians = append(medians, cell.Median)
 		}
 	}
@@ -160,7 +163,7 @@ func (s *Summary) judgeRuns() {
 		}
 		passes.Fail("%s", s.Sentence)
 	case open >= 0:
-		s.Sentence = describe(s.Runs[open], "had no verdict")
+		s.Sentence = describe(s.Runs[open], "remained inconclusive")
 		if s.Varied != "" {
 			s.Sentence = "At " + s.Label(s.Runs[open].Value) + ", " + s.Sentence
 		}

@@ -1,6 +1,7 @@
 package series
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -42,25 +43,30 @@ func (s *Summary) Table() [][]string {
 
 // Describe formats the median and the range of a cell.
 func (r Row) Describe(c Cell) string {
-	format := func(value float64, isLowerBound bool) string {
-		switch {
-		case isLowerBound && r.IsLatency:
-			return "failed"
-		case isLowerBound:
-			return ">" + r.Unit.Format(value)
-		case c.Min == 0 && value < r.Resolution && r.Unit == Milliseconds:
-			return r.format(0)
-		}
-		return r.Unit.Format(value)
-	}
-	low, high := format(c.Min, c.LowerBounds == c.Runs), format(c.Max, c.LowerBounds > 0)
+	low, high := r.describeValue(c, c.Min, c.LowerBounds == c.Runs), r.describeValue(c, c.Max, c.LowerBounds > 0)
 	switch {
 	case c.Runs == 0:
 		return "too few"
 	case low == high:
 		return low
 	}
-	return fmt.Sprintf("%s (%s to %s)", format(c.Median, 2*c.LowerBounds >= c.Runs), low, high)
+	return fmt.Sprintf("%s (%s to %s)", r.describeMedian(c), low, high)
+}
+
+func (c Cell) isLowerBound() bool { return c.Runs > 0 && 2*c.LowerBounds >= c.Runs }
+
+func (r Row) describeMedian(c Cell) string { return r.describeValue(c, c.Median, c.isLowerBound()) }
+
+func (r Row) describeValue(c Cell, value float64, isLowerBound bool) string {
+	switch {
+	case isLowerBound && r.IsLatency:
+		return "failed"
+	case isLowerBound:
+		return ">" + r.Unit.Format(value)
+	case c.Min == 0 && value < r.Resolution && r.Unit == Milliseconds:
+		return r.format(0)
+	}
+	return r.Unit.Format(value)
 }
 
 // format formats a value of the figure. A time of zero was too short to observe.
@@ -79,7 +85,7 @@ func (s *Summary) DifferenceTable() [][]string {
 	shown := s.ShownRows()
 	table := [][]string{{"figure", "baseline", "now", "difference (95% interval)", "change"}}
 	for _, d := range s.Differences {
-		if d.Change != Better && !slices.ContainsFunc(shown, func(row Row) bool { return row.Name == d.Name }) {
+		if d.Change != Better && d.Change != Lower && !slices.ContainsFunc(shown, func(row Row) bool { return row.Name == d.Name }) {
 			continue
 		}
 		name := d.Name
@@ -93,4 +99,19 @@ func (s *Summary) DifferenceTable() [][]string {
 		table = append(table, []string{name, d.format(d.Baseline), d.format(d.Median), d.describeInterval(), change})
 	}
 	return table
+}
+
+// describeMainFigure says in a sentence what the series has measured.
+func (s *Summary) describeMainFigure() string {
+	if len(s.Rows) == 0 {
+		return ""
+	}
+	row := s.Rows[0]
+	if s.Varied == "" {
+		return fmt.Sprintf("The median of %q was %s.", row.Name, row.Describe(row.Cells[0]))
+	}
+	cells := slices.DeleteFunc(slices.Clone(row.Cells), func(c Cell) bool { return c.Runs == 0 })
+	at := func(c Cell) string { return row.describeMedian(c) + " at " + s.Label(c.Value) }
+	slices.SortStableFunc(cells, func(a, b Cell) int { return cmp.Compare(a.Median, b.Median) })
+	return fmt.Sprintf("The median of %q ranged from %s to %s.", row.Name, at(cells[0]), at(cells[len(cells)-1]))
 }

@@ -167,6 +167,11 @@ func (f *SearchResult) add(seed uint64, r *Result) {
 			failure.Why = append(failure.Why, finding.String())
 		}
 	}
+	for _, doubt := range r.Outcome.Evidence.Doubts {
+		if !doubt.Accepted {
+			failure.Why = append(failure.Why, fmt.Sprintf("%s To accept this doubt, add --accept %s", doubt.Text, doubt.Name))
+		}
+	}
 	if failure.Status != evidence.Observed {
 		f.Failed = append(f.Failed, failure)
 	}

@@ -206,7 +206,8 @@ func TestHypothesisOfErrors(t *testing.T) {
 	for step, want := range map[string]string{
 		"pauses: {after: 4}, provider: {type: postern, cluster: pause edges}": "Deviated",
 		"provider: {type: postern, cluster: pause n1}":                        "Not tested",
-		"pauses: {after: 4}, provider: {type: postern, cluster: pause dns1}":  "Held",
+		"pauses: {after: 4}, provider: {type: postern, cluster: pause dns1}":  "Deviated",
+		"pauses: {after: 4}, provider: {type: postern, cluster: pause n1}":    "Held",
 	} {
 		e, mistakes := experiment.Parse([]byte(`
 title: t

@@ -267,7 +267,7 @@ func wasCheckedOnlyAtStart(e *experiment.Experiment, j *runner.Journal) bool {
 
 // markUntestedRun returns the findings that complete the result of a run in which nothing has gone wrong. If the
 // method has an action, then something must have held under a fault, or the run is inconclusive.
-func markUntestedRun(e *experiment.Experiment, j *runner.Journal, found []Finding) []Finding {
+func markUntestedRun(e *experiment.Experiment, j *runner.Journal, found []Finding, isAnswered bool) []Finding {
 	if !hasAction(e) {
 		return found
 	}
@@ -287,6 +287,8 @@ func markUntestedRun(e *experiment.Experiment, j *runner.Journal, found []Findin
 		run.Why = first.whyProgramMissedFault(j)
 	case broke && len(passedCheckFindings(j, first)) > 0:
 		return append(passedCheckFindings(j, first), found...)
+	case broke && isAnswered:
+		run.Result = Held
 	case broke:
 		run.Why = whyFaultsUnchecked(j)
 	case slices.ContainsFunc(j.Run, (*runner.Run).FailedToRun):

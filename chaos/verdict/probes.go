@@ -17,13 +17,14 @@ const (
 	Measured Result = "measured"
 )
 
-// Probe is the result of one probe. For a probe that ran repeatedly, it is the first deviation, or else the last result.
+// Probe is the result of one probe. For a probe that ran repeatedly, it is the first deviation, or else the highest of the
+// user's measurements since the first step, or else the last result.
 type Probe struct {
 	Name   string `json:"name"`
 	Result Result `json:"result"`
 	// Observed describes the probe's value and its tolerance.
 	Observed string `json:"observed"`
-	// Value is the result of a measurement, in milliseconds or percent.
+	// Value is the result of a measurement, in milliseconds or percent, or in the unit of the user's program.
 	Value *float64    `json:"value,omitempty"`
 	Run   *runner.Run `json:"-"`
 }
@@ -37,15 +38,17 @@ func decisiveRuns(j *runner.Journal) (runs []*runner.Run) {
 			continue
 		}
 		for i, r := range state.Probes {
-			if i == len(runs) {
+			switch {
+			case i == len(runs):
 				runs = append(runs, r)
-			} else if !hasDeviated(runs[i]) {
+			case hasDeviated(runs[i]):
+			case hasDeviated(r), !measuredMore(runs[i], r), states.Before != nil && slices.Contains(states.Before.Probes, runs[i]):
 				runs[i] = r
 			}
 		}
 	}
 	for _, r := range slices.Concat(j.Run, j.Rollbacks) {
-		if isProbe(r) && (r.Tolerance() != nil || r.PosternProvider() != nil) {
+		if isProbe(r) && (r.Tolerance() != nil || r.PosternProvider() != nil || r.Measurement != nil) {
 			runs = append(runs, r)
 		}
 	}
@@ -53,6 +56,10 @@ func decisiveRuns(j *runner.Journal) (runs []*runner.Run) {
 }
 
 func hasDeviated(r *runner.Run) bool { return r.ToleranceMet != nil && !*r.ToleranceMet }
+
+func measuredMore(a, b *runner.Run) bool {
+	return a.Measurement != nil && b.Measurement != nil && a.Measurement.Value > b.Measurement.Value
+}
 
 func missedDuringFault(r *runner.Run) bool { return r.MissedDuring != nil }
 
@@ -78,6 +85,9 @@ func probeOf(r *runner.Run, guarantees []check.Verdict) Probe {
 	if value, isNumber := r.Output.(float64); isNumber && p != nil {
 		probe.Value = &value
 	}
+	if r.Measurement != nil {
+		probe.Value = &r.Measurement.Value
+	}
 	switch {
 	case p != nil && p.Guarantee > 0 && !r.IsDry() && len(guarantees) > 0:
 		v := verdictOf(p.Guarantee, guarantees)
@@ -87,6 +97,11 @@ func probeOf(r *runner.Run, guarantees []check.Verdict) Probe {
 		probe.Result = Deviated
 	case r.FailedToRun() || r.IsPostponed() || r.IsDry():
 		probe.Result = NotChecked
+	case r.Measurement != nil && r.ToleranceMet == nil:
+		probe.Result = Measured
+		probe.Observed = quoteValue(r.Measurement.Value)
+	case r.Measurement != nil && !r.Measurement.IsIncidental:
+		probe.Observed = quoteValue(r.Measurement.Value) + "; the tolerance is " + DescribeExpected(r)
 	case r.ToleranceMet == nil:
 		probe.Result = Measured
 	case p == nil:

@@ -62,6 +62,16 @@ func (r Result) Status() evidence.Status {
 	return evidence.Missing
 }
 
+// Word returns the result for people. JSON tells several kinds of missing evidence apart, but all of them ask the same of the user:
+// to remove the cause that the finding names, and to run again.
+func (r Result) Word() string {
+	switch r {
+	case NeverHeld, NotDone, NotChecked, NotTested:
+		return "inconclusive"
+	}
+	return string(r)
+}
+
 // Finding is the result for one part of a run, such as the hypothesis or a guarantee.
 type Finding struct {
 	// Kind is hypothesis, guarantee, step, program, safeguard, traffic or run.
@@ -98,6 +108,14 @@ type Outcome struct {
 	Evidence evidence.Result `json:"evidence"`
 }
 
+// Verdict returns the headline for people.
+func (o Outcome) Verdict() string {
+	if o.ExitCode == evidence.Missing.ExitCode() {
+		return "Inconclusive"
+	}
+	return o.Headline
+}
+
 // Config controls how a run is judged.
 type Config struct {
 	// Drawn is true if the experiment's faults were chosen at random. Such a fault may be impossible to
@@ -105,6 +123,8 @@ type Config struct {
 	Drawn bool
 	// IsControl is true if the run breaks nothing on purpose, because a series compares other runs with it.
 	IsControl bool
+	// IsAnswered is true if the experiment only asks what its faults do, and the run has measured that.
+	IsAnswered bool
 	// Cluster is copied to the outcome.
 	Cluster *experiment.Cluster
 	// Simulated is true if the run used virtual time.
@@ -204,7 +224,7 @@ func ComputeOutcome(e *experiment.Experiment, j *runner.Journal, guarantees []ch
 		all = discountUnhealthyRun(j, all, guarantees, e.Title, cfg.EarlyTrouble)
 	}
 	if complete && !cfg.IsControl && !slices.ContainsFunc(all, Finding.PreventsPass) {
-		all = markUntestedRun(e, j, all)
+		all = markUntestedRun(e, j, all, cfg.IsAnswered)
 	}
 	addStaleEdgesAsCause(all, cfg.StaleEdges)
 	result := evidenceOf(e, j, all, traffic, cfg)
@@ -351,7 +371,7 @@ func summarizeFindings(all []Finding, result evidence.Result) Outcome {
 	// The headline is the first result that explains the status.
 	decisive := slices.IndexFunc(all, func(f Finding) bool { return f.Result != NotExercised && f.Result.Status() == status })
 	if decisive >= 0 {
-		out.Headline = capitalize(string(all[decisive].Result))
+		out.Headline = wording.Capitalized(string(all[decisive].Result))
 	} else if result.Advice() != "" {
 		out.Headline = "Inconclusive"
 	}
@@ -401,12 +421,15 @@ func (f Finding) String() string {
 			Deviated:   "deviated",
 			Failed:     "failed",
 			NotDone:    "could not be performed",
-			NotChecked: "was not checked",
+			NotChecked: "tested nothing",
 			NotTested:  "tested nothing",
 			Held:       "succeeded despite the faults",
 		}[f.Result]
 		if f.Kind == "program" && f.Result == Held {
 			verb = "did not exit with an error"
+		}
+		if f.Kind == "run" && f.Result == Held {
+			verb = "had its effect, and violated none of Postern's guarantees"
 		}
 		if f.Kind == "safeguard" {
 			verb = "did not hold"
@@ -420,7 +443,9 @@ func (f Finding) String() string {
 			text = fmt.Sprintf("The hypothesis %q held", f.Name)
 		case Deviated:
 			text = fmt.Sprintf("The system deviated from the hypothesis %q", f.Name)
-		case NotChecked, NotTested, NotExercised:
+		case NotChecked, NotTested:
+			text = fmt.Sprintf("The run does not confirm the hypothesis %q", f.Name)
+		case NotExercised:
 			text = fmt.Sprintf("The hypothesis %q was %s", f.Name, f.Result)
 		case NeverHeld:
 			text = fmt.Sprintf("The hypothesis did not hold (%q)", f.Name)
@@ -431,5 +456,3 @@ func (f Finding) String() string {
 	}
 	return strings.TrimSuffix(text, ".")
 }
-
-func capitalize(words string) string { return strings.ToUpper(words[:1]) + words[1:] }

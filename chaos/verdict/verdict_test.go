@@ -48,7 +48,7 @@ func TestOf(t *testing.T) {
 		},
 		"hypothesis without calls": {
 			text:     "steady-state-hypothesis: {title: x, probes: [{type: probe, name: fast, tolerance: [0, 250], provider: {type: postern, latency: edge9 p99}}]}\n" + step,
-			headline: "Not checked", says: `"x" was not checked: before the first step, fast: there was no call to edge9.`, code: 2,
+			headline: "Not checked", says: `confirm the hypothesis "x": before the first step, fast: there was no call to edge9.`, code: 2,
 		},
 		"step that exits with 7": {
 			text:     "method: [{type: action, name: add, provider: {type: process, path: sh, arguments: [-c, 'echo no proxy >&2; exit 7']}}]",
@@ -63,10 +63,10 @@ func TestOf(t *testing.T) {
 		"guarantee in the method":  {text: "method: [{type: probe, name: g, provider: {type: postern, guarantee: 3}}]", headline: "Deviated", says: `The step "g" deviated: guarantee 3 is violated.`, code: 1},
 		"guarantee in the method that nothing broke": {
 			text: "method: [{type: probe, name: g, provider: {type: postern, guarantee: 2}}]", verdicts: []check.Verdict{{Guarantee: 2, Result: check.NotExercised}},
-			headline: "Not checked", says: `The step "g" was not checked: guarantee 2 was not exercised`, code: 2,
+			headline: "Not checked", says: `The step "g" tested nothing: guarantee 2 was not exercised`, code: 2,
 		},
 		"fault in the rollbacks": {text: door("'true'") + "method: []\nrollbacks: [{type: action, name: a, provider: {type: process, path: 'true'}}]", headline: "Held", says: `"There is a door" held.`},
-		"dry fault":              {text: door("'true'") + "method: [{type: action, name: kill, dry: true, provider: {type: postern, cluster: kill n1}}]", headline: "Not tested", says: `"There is a door" was not tested: nothing was broken.`, code: 2},
+		"dry fault":              {text: door("'true'") + "method: [{type: action, name: kill, dry: true, provider: {type: postern, cluster: kill n1}}]", headline: "Not tested", says: `confirm the hypothesis "There is a door": nothing was broken.`, code: 2},
 		"look around":            {text: door("'true'") + "method: [{type: probe, name: look, provider: {type: process, path: 'false'}}]", headline: "Nothing was tested", says: "nothing was broken."},
 		"program that reports a failure at its end": {
 			text:     "method: [{type: action, name: wait, provider: {type: process, path: sh, arguments: [-c, 'while [ ! -e FILE ]; do sleep 0.01; done']}}]\nextensions: [{name: postern, programs: [{name: shop, path: sh, arguments: [-c, 'trap \"exit 5\" TERM; touch FILE; while :; do sleep 0.01; done']}]}]",
@@ -91,7 +91,7 @@ func TestOf(t *testing.T) {
 		"nothing to break": {
 			text:     "steady-state-hypothesis: {title: fresh, probes: [{type: probe, name: g, provider: {type: postern, guarantee: 2}}]}\n" + step,
 			verdicts: []check.Verdict{{Guarantee: 2, Result: check.NotExercised}},
-			headline: "Not checked", says: `"fresh" was not checked: guarantee 2 was not exercised`, code: 2,
+			headline: "Not checked", says: `confirm the hypothesis "fresh": guarantee 2 was not exercised`, code: 2,
 		},
 		"an action without a check": {text: step, headline: "Not tested", says: "nothing checked the effect", code: 2},
 		"an action and a later check": {

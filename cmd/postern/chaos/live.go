@@ -18,6 +18,8 @@ type live struct {
 	// quiet is true if the output is for scripts.
 	quiet bool
 	renew bool
+	// isBrief keeps only the steps that went wrong on the screen.
+	isBrief bool
 
 	mu     sync.Mutex
 	screen cli.Screen
@@ -62,7 +64,21 @@ func (l *live) step(phase runner.Phase, r *runner.Run, ended bool) {
 	if ended && r.IsDry() || r.ToleranceMet != nil && !*r.ToleranceMet {
 		state = verdict.DescribeObserved(r)
 	}
-	l.say("%-9s  %s: %s", phase, r.Name(), state)
+	text := fmt.Sprintf("%-9s  %s: %s", phase, r.Name(), state)
+	if r.FailedToRun() || r.ToleranceMet != nil && !*r.ToleranceMet {
+		l.say("%s", text)
+	} else {
+		l.routine(text)
+	}
+}
+
+// routine reports progress that does not matter once the run has ended.
+func (l *live) routine(text string) {
+	if l.isBrief {
+		l.draw(text)
+	} else {
+		l.say("%s", text)
+	}
 }
 
 // show updates the status line.
@@ -111,7 +127,7 @@ func describe(now chaos.Now) string {
 	}
 	parts = append(parts, fmt.Sprintf("%d of %s failed", now.Failed, cli.Counted(now.Calls, "call")))
 	if f := now.Outcome.Findings; len(f) > 0 && f[0].Kind == "hypothesis" {
-		state := string(f[0].Result)
+		state := f[0].Result.Word()
 		if f[0].Result == verdict.Held {
 			state = "holds"
 		}

@@ -21,6 +21,8 @@ type preparedRun struct {
 	experiment *experiment.Experiment
 	text       []byte
 	variables  map[string]any
+	// rawTitle is the experiment's title before its variables were replaced.
+	rawTitle string
 	// command repeats the run, but lacks the flags of the cluster and the load.
 	command string
 }
@@ -61,6 +63,8 @@ func (c *runCmd) prepare(g *cli.Globals) (*preparedRun, error) {
 	if err != nil {
 		return nil, err
 	}
+	p.rawTitle = p.experiment.Title
+	p.experiment.Title = p.experiment.ExpandTitle(p.rawTitle, values)
 	c.apply(&p.experiment.Runtime)
 	if p.Rate == nil {
 		p.Rate = p.experiment.Rate

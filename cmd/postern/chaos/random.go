@@ -12,6 +12,7 @@ import (
 
 	"github.com/posternhq/postern/chaos"
 	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/series"
 	"github.com/posternhq/postern/chaos/sim"
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/internal/evidence"
@@ -186,6 +187,9 @@ func (c *shrinkCmd) Validate() error {
 }
 
 func (c *shrinkCmd) Run(ctx context.Context, g *cli.Globals) error {
+	if s, err := series.Load(c.Results); err == nil {
+		return refuseSeries(s, c.Results)
+	}
 	text, err := textfile.ReadRaw(filepath.Join(c.Results, "experiment.yaml"))
 	if err != nil {
 		return cli.Usagef("%s has no results of an experiment: %w", c.Results, err)
@@ -228,4 +232,14 @@ func (c *shrinkCmd) Run(ctx context.Context, g *cli.Globals) error {
 	}
 	cli.Fprintf(g.Stdout, "the shortest experiment that fails, after %s:\n\n  %s\n", cli.Counted(runs, "run"), command)
 	return nil
+}
+
+// refuseSeries explains that only a single run can be shrunk.
+func refuseSeries(s *series.Series, dir string) error {
+	for _, run := range s.Runs {
+		if run.Status == evidence.Failed {
+			return cli.Usagef("%s holds a series; name one of its failed runs, such as %s", dir, filepath.Join(dir, filepath.Dir(run.Report)))
+		}
+	}
+	return cli.Usagef("%s holds a series in which no run has failed, so there is nothing to shrink", dir)
 }

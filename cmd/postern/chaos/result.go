@@ -30,6 +30,7 @@ func (c *onCluster) tell(g *cli.Globals, e *experiment.Experiment, result *chaos
 			"status":     result.Journal.Status,
 			"deviated":   result.Journal.Deviated,
 			"outcome":    result.Outcome,
+			"answer":     result.Answer(),
 			"evidence":   result.Outcome.Evidence,
 			"verdicts":   result.Verdicts,
 			"faults":     result.Effects,
@@ -42,37 +43,47 @@ func (c *onCluster) tell(g *cli.Globals, e *experiment.Experiment, result *chaos
 		return nil
 	}
 	printVerdict(g.Stdout, result)
+	isBrief := cli.IsTerminal(g.Stdout) && !c.Verbose && result.Outcome.ExitCode == 0
 	printProbes(g.Stdout, result.Outcome.Probes)
-	printEffects(g.Stdout, result.Summary)
-	tables := chooseTables(e, result)
-	if tables.leadership {
-		printLeadership(g.Stdout, result.Leadership)
-	}
-	if tables.staleness {
-		printStaleness(g.Stdout, result.Staleness)
-	}
-	if tables.guarantees {
-		printGuarantees(g.Stdout, result)
+	if !isBrief {
+		printTables(g.Stdout, e, result)
 	}
 	cli.Fprintln(g.Stdout)
 	// The outcome's sentence says what went wrong, so the requirements that it explains are left out.
 	rest := result.Outcome.Evidence
 	rest.Requirements = slices.DeleteFunc(slices.Clone(rest.Requirements), func(r *evidence.Requirement) bool {
-		return r.Status != evidence.Observed && r.Detail != ""
+		return isBrief || r.Status != evidence.Observed && r.Detail != ""
 	})
 	cli.PrintFindings(g.Stdout, rest)
 	if cluster := result.Outcome.Cluster; cluster != nil {
 		cli.Fprintf(g.Stdout, "The cluster had %v.\n", cluster)
 	}
+	if isBrief {
+		page += " (--verbose prints its tables)"
+	}
 	cli.Fprintf(g.Stdout, "report: %s\n", page)
 	return nil
 }
 
-// printVerdict prints the outcome, and the evidence of each violated guarantee.
+func printTables(w io.Writer, e *experiment.Experiment, result *chaos.Result) {
+	printEffects(w, result.Summary)
+	tables := chooseTables(e, result)
+	if tables.leadership {
+		printLeadership(w, result.Leadership)
+	}
+	if tables.staleness {
+		printStaleness(w, result.Staleness)
+	}
+	if tables.guarantees {
+		printGuarantees(w, result)
+	}
+}
+
+// printVerdict prints the outcome, what clients noticed, and the evidence of each violated guarantee.
 func printVerdict(w io.Writer, result *chaos.Result) {
-	cli.Fprintf(w, "%s. %s\n", result.Outcome.Headline, result.Outcome.Sentence)
-	for _, warning := range result.Outcome.Warnings {
-		cli.Fprintln(w, warning)
+	cli.Fprintf(w, "%s. %s\n", result.Outcome.Verdict(), result.Outcome.Sentence)
+	for _, line := range slices.Concat(result.Answer(), result.Outcome.Warnings) {
+		cli.Fprintln(w, line)
 	}
 	if r := result.Recovery; r != nil && r.Time != nil {
 		cli.Fprintf(w, "%d of %d requests failed, and recovery took %v on the DNS clock\n", r.Failed, r.Requests, r.Time)
@@ -90,7 +101,7 @@ func printVerdict(w io.Writer, result *chaos.Result) {
 func printProbes(w io.Writer, probes []verdict.Probe) {
 	rows := [][]string{{"PROBE", "RESULT", "VALUE"}}
 	for _, p := range probes {
-		rows = append(rows, []string{p.Name, string(p.Result), p.Observed})
+		rows = append(rows, []string{p.Name, p.Result.Word(), p.Observed})
 	}
 	printTableUnlessEmpty(w, rows)
 }
@@ -100,10 +111,6 @@ const maxPrintedEffects = 4
 
 // printEffects prints what clients saw before, during and after each fault.
 func printEffects(w io.Writer, s measure.Summary) {
-	var header []string
-	for _, column := range measure.Columns {
-		header = append(header, strings.ToUpper(column))
-	}
 	for i, effect := range s.Effects {
 		if len(effect.Services) == 0 {
 			return
@@ -113,7 +120,11 @@ func printEffects(w io.Writer, s measure.Summary) {
 			return
 		}
 		cli.Fprintf(w, "\nFault %d: %s\n", i+1, cli.Quoted(effect.Title()))
-		cli.Table(w, append([][]string{header}, effect.Rows()...))
+		table := effect.Table()
+		for column, name := range table[0] {
+			table[0][column] = strings.ToUpper(name)
+		}
+		cli.Table(w, table)
 	}
 }
 

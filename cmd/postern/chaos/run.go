@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -28,8 +29,9 @@ type onCluster struct {
 	layout
 	Dir string `env:"POSTERN_CLUSTER_DIR" help:"Directory of a running cluster (see postern cluster up). By default the experiment runs on a new, temporary cluster." placeholder:"DIR" type:"path"`
 	resultFiles
-	Rate *float64 `help:"Requests per second that the load sends to each service. 0 disables the load and the verdicts. The default is 20, or 2 with --sim." placeholder:"N"`
-	Seed uint64   `default:"1" help:"Seed of the random choices. The jitter and shares of outages and DNS faults have no seed." placeholder:"N"`
+	Verbose bool     `short:"v" help:"Show every step and table on a terminal, as in a pipe."`
+	Rate    *float64 `help:"Requests per second that the load sends to each service. 0 disables the load and the verdicts. The default is 20, or 2 with --sim." placeholder:"N"`
+	Seed    uint64   `default:"1" help:"Seed of the random choices. The jitter and shares of outages and DNS faults have no seed." placeholder:"N"`
 	// again contains the flags that repeat this run, except --seed and --rate.
 	again flags
 	// drawn is true if the faults were chosen at random. The target of such a fault may already have been
@@ -43,13 +45,18 @@ type onCluster struct {
 
 // Validate is called by kong.
 func (c *onCluster) Validate() error {
-	if rate := c.rate(0); rate < 0 || rate > experiment.MaxRate {
+	if rate := c.rate(0); math.IsNaN(rate) || rate < 0 || rate > experiment.MaxRate {
 		return fmt.Errorf("--rate %g: must be 0 to %d", rate, experiment.MaxRate)
 	}
 	if err := c.checkLayout(); err != nil {
 		return err
 	}
 	return c.checkPaths()
+}
+
+// verdictConfig returns the flags that decide how any kind of run is judged.
+func (c *onCluster) verdictConfig() verdict.Config {
+	return verdict.Config{Drawn: c.drawn, IsControl: c.isControl, Accept: c.Accept}
 }
 
 // usualRate is the default of --rate for a cluster of real processes.
@@ -191,7 +198,7 @@ func (c *runCmd) Run(ctx context.Context, g *cli.Globals) error {
 		return p.simulate(ctx, g, c.simulated, p.simulation())
 	}
 	if e.Client != nil {
-		cfg := chaos.Config{Experiment: e, Variables: p.variables, Accept: c.Accept, Command: p.command}
+		cfg := chaos.Config{Experiment: e, Variables: p.variables, Judged: p.verdictConfig(), Command: p.command}
 		return p.runOnApplication(ctx, g, c.name(), p.text, cfg)
 	}
 	dir, end, err := p.cluster(ctx, g, e)
@@ -213,6 +220,9 @@ func variables(given map[string]string) (map[string]any, error) {
 		value, err := experiment.ParseAsType(text, kind)
 		if err != nil {
 			return nil, cli.Usagef("--var %s: %w", name, err)
+		}
+		if _, isRepeated := out[name]; isRepeated {
+			return nil, cli.Usagef("--var %s: is given twice, with different types", name)
 		}
 		out[name] = value
 	}
@@ -242,18 +252,19 @@ func (c *onCluster) runOnProcesses(ctx context.Context, g *cli.Globals, text []b
 		return nil, err
 	}
 	shown := newLive(g)
+	shown.isBrief = shown.renew && !c.Verbose
 	defer shown.end()
 	if _, state, err := processes.Load(cfg.Cluster); err == nil {
 		shown.say("watch it, or stop it: http://%s/console/experiment", state.Addresses.API)
 	}
 	cfg.Rate = c.rate(usualRate)
 	cfg.Seed = c.Seed
-	cfg.Judged = verdict.Config{Drawn: c.drawn, IsControl: c.isControl, Cluster: &c.actual}
-	cfg.Accept = c.Accept
+	cfg.Judged = c.verdictConfig()
+	cfg.Judged.Cluster = &c.actual
 	cfg.Replay = c.Dir == ""
 	cfg.Watch = shown.step
 	cfg.Now = shown.show
-	cfg.Judging = func() { shown.say("checking the clients' responses against the guarantees") }
+	cfg.Judging = func() { shown.routine("checking the clients' responses against the guarantees") }
 	// Save the flags at the start, so that even a killed run can be repeated.
 	cfg.Begun = func() error {
 		loadFlags := flags{"--seed", fmt.Sprint(c.Seed), "--rate", fmt.Sprint(cfg.Rate)}

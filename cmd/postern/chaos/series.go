@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"os"
 	"path"
@@ -33,7 +34,8 @@ func (c *runCmd) runSeries(ctx context.Context, g *cli.Globals) error {
 		return err
 	}
 	first := variants[0]
-	s.Title = first.experiment.Title
+	s.Title = first.rawTitle
+	s.Heading = first.titleOfSeries(s)
 	if names := series.FigureNames(first.experiment); c.Figure != "" && !slices.Contains(names, c.Figure) {
 		return cli.Usagef("--figure %q: must be one of: %s", c.Figure, strings.Join(names, ", "))
 	}
@@ -49,6 +51,7 @@ func (c *runCmd) runSeries(ctx context.Context, g *cli.Globals) error {
 		return err
 	}
 	c.execute(ctx, g, s, variants, out)
+	cli.WarnOfUnusedAccepts(g, c.Accept, s.Doubts())
 	summary := s.SummarizeAgainst(baseline, c.Figure, (*float64)(c.MaxWorse))
 	if err := c.writeSeries(summary, out); err != nil {
 		return err
@@ -60,14 +63,24 @@ func (c *runCmd) runSeries(ctx context.Context, g *cli.Globals) error {
 			Report string `json:"report"`
 		}{summary, page})
 	} else {
-		cli.Fprintln(g.Stdout, summary.Sentence)
-		if summary.Warning != "" {
-			cli.Fprintln(g.Stdout, summary.Warning)
+		for _, line := range []string{summary.Sentence, summary.Answer, summary.Warning} {
+			if line != "" {
+				cli.Fprintln(g.Stdout, line)
+			}
 		}
 		printSeries(g.Stdout, summary)
 		cli.Fprintf(g.Stdout, "\nreport: %s\n", page)
 	}
 	return cli.ExitCodeOf(summary.Evidence)
+}
+
+// titleOfSeries returns the title with the range of the values in place of the varied variable.
+func (p *preparedRun) titleOfSeries(s *series.Series) string {
+	values := maps.Clone(p.variables)
+	if name, _, _ := strings.Cut(s.Varied, ":"); len(s.Values) > 1 {
+		values[name] = s.Values[0] + " to " + s.Values[len(s.Values)-1]
+	}
+	return p.experiment.ExpandTitle(p.rawTitle, values)
 }
 
 // runsDirectory holds the results of the single runs.
@@ -149,7 +162,7 @@ func (c *runCmd) execute(ctx context.Context, g *cli.Globals, s *series.Series, 
 	}
 	plan.Progress = func(run series.Run, finished int, left time.Duration) {
 		progress := fmt.Sprintf("%d of %d runs, about %v left", finished, s.Planned(), left.Round(time.Second))
-		if c.Sim && finished > 1 {
+		if c.Sim && finished > 1 || shown.renew && !c.Verbose {
 			shown.status(cli.Bar(finished, s.Planned(), 20) + " " + progress)
 		} else {
 			shown.say("%s: %s (%s)", s.NameOf(run), run.Result(), progress)
@@ -162,7 +175,7 @@ func (c *runCmd) writeSeries(summary *series.Summary, out string) error {
 	var page bytes.Buffer
 	err := errors.Join(summary.Write(out), report.WriteSeries(&page, summary, "postern"+flags(c.arguments).String()))
 	if c.JUnit != "" {
-		err = errors.Join(err, junit.Write(c.JUnit, suiteOf(summary.Title, summary.Evidence)))
+		err = errors.Join(err, junit.Write(c.JUnit, suiteOf(summary.Heading, summary.Evidence)))
 	}
 	return errors.Join(err, os.WriteFile(filepath.Join(out, chaos.ReportFile), page.Bytes(), 0o600))
 }
@@ -184,7 +197,7 @@ func printSeries(w io.Writer, s *series.Summary) {
 		}
 		bars := [][]string{{s.Varied, main.Name, ""}}
 		for _, cell := range main.Cells {
-			bar := strings.Repeat("█", int(math.Ceil(barWidth*cell.Median/highest)))
+			bar := strings.Repeat("█", int(math.Ceil(barWidth*max(cell.Median, 0)/highest)))
 			bars = append(bars, []string{cell.Value, main.Describe(cell), bar})
 		}
 		printTableUnlessEmpty(w, bars)

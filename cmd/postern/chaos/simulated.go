@@ -15,7 +15,6 @@ import (
 	"github.com/posternhq/postern/chaos/check"
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/sim"
-	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/internal/evidence"
@@ -87,8 +86,6 @@ func (c *onCluster) simulate(ctx context.Context, g *cli.Globals, s simulated, d
 		if err != nil {
 			return err
 		}
-		// A simulation raises no doubts.
-		cli.WarnOfUnusedAccepts(g, c.Accept, evidence.Result{})
 		return search(ctx, g, sim.Search{Config: cfg, First: c.Seed, Seeds: s.Seeds, Experiment: d.parse}, d.again)
 	}
 	out, err := folder(c.Out, d.name)
@@ -113,7 +110,7 @@ func (c *onCluster) simulationConfig(d drawn, e *experiment.Experiment) (sim.Con
 		Experiment: e,
 		Seed:       c.Seed,
 		Variables:  d.vars,
-		Judged:     verdict.Config{Drawn: c.drawn, IsControl: c.isControl},
+		Judged:     c.verdictConfig(),
 		Cluster:    cluster,
 		Rate:       c.rate(sim.DefaultRate),
 	}, err
@@ -161,6 +158,7 @@ func search(ctx context.Context, g *cli.Globals, s sim.Search, again func(seed u
 	}
 	took := time.Since(began)
 	result := found.Evidence(s.Seeds)
+	cli.WarnOfUnusedAccepts(g, s.Config.Judged.Accept, found.Series.Doubts())
 	figures := found.Series.Summarize("")
 	if g.Output == "json" {
 		summary := searched(found, result, took, again)
@@ -169,6 +167,7 @@ func search(ctx context.Context, g *cli.Globals, s sim.Search, again func(seed u
 		cli.JSON(g.Stdout, summary)
 		return cli.ExitCodeOf(result)
 	}
+	cli.Fprintf(g.Stdout, "%d of %s held. %s\n\n", found.Seeds-len(found.Failed), cli.Counted(found.Seeds, "seed"), figures.Answer)
 	cli.Table(g.Stdout, figures.Table())
 	rows := [][]string{{"GUARANTEE", "HELD", "VIOLATED", "NOT EXERCISED", ""}}
 	for n, results := range found.Results[1:] {

@@ -100,7 +100,14 @@ func (c *runCmd) prepareVariant(g *cli.Globals, name, value string) (*preparedRu
 	switch {
 	case slices.Contains(used, untyped):
 		variant.Variables = map[string]string{}
-		maps.Copy(variant.Variables, c.Variables)
+		for given, text := range c.Variables {
+			if other, _, _ := strings.Cut(given, ":"); other != untyped {
+				variant.Variables[given] = text
+			} else if name == untyped {
+				// The varied values take the type of the value that they replace.
+				name = given
+			}
+		}
 		variant.Variables[name] = value
 	case variedSettings[setting] != nil:
 		variant.typed = append(slices.Clip(c.typed), setting)

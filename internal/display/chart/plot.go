@@ -2,6 +2,7 @@ package chart
 
 import (
 	"math"
+	"slices"
 	"strconv"
 )
 
@@ -37,6 +38,8 @@ type Trace struct {
 	Points []Point
 	// Spreads is empty, or holds the range of the values behind each point.
 	Spreads []Band
+	// IsLowerBound is empty, or says for each point that the true value is higher. Such a point is drawn as an arrow.
+	IsLowerBound []bool
 }
 
 // Band is a range on an axis.
@@ -155,7 +158,13 @@ func (p Plot) drawTrace(d *Drawing, t Trace) {
 		if len(t.Spreads) > 0 {
 			d.Line(at.X, p.y(t.Spreads[i].From), at.X, p.y(t.Spreads[i].To), t.Style)
 		}
-		if len(t.Spreads) > 0 || isEnd && len(curve) == 1 {
+		if len(t.IsLowerBound) > 0 && t.IsLowerBound[i] {
+			d.Line(at.X, at.Y, at.X, at.Y-14, t.Style)
+			d.Curve([]Point{{at.X - 4, at.Y - 9}, {at.X, at.Y - 14}, {at.X + 4, at.Y - 9}}, t.Style)
+			if i == slices.Index(t.IsLowerBound, true) {
+				d.Text(at.X-8, at.Y-6, End, 11, "at least")
+			}
+		} else if len(t.Spreads) > 0 || isEnd && len(curve) == 1 {
 			d.Bar(at.X-2.5, at.Y-2.5, 5, 5, t.Style)
 		}
 		if isEnd {

@@ -1,0 +1,139 @@
+package measure
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/posternhq/postern/chaos/calls"
+	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/staleness"
+	"github.com/posternhq/postern/internal/display/wording"
+)
+
+const (
+	// maxAnsweredFaults limits the lines of an answer.
+	maxAnsweredFaults = 3
+	// noticeableDelay is the least staleness that an answer mentions, and the latency from which it says that requests hung.
+	noticeableDelay = time.Second
+	// noticeableSlowdown is the least rise of a median that an answer mentions.
+	noticeableSlowdown = 10 * time.Millisecond
+)
+
+// Answer says in plain words what clients noticed, with a line for each fault that they noticed.
+func (s Summary) Answer() []string {
+	lines := []string{}
+	for _, e := range s.Effects {
+		switch text, wasNoticed := e.describe(); {
+		case text == "":
+			return lines
+		case len(s.Effects) == 1:
+			lines = append(lines, text)
+		case wasNoticed:
+			lines = append(lines, fmt.Sprintf("Under %q: %s", e.Fault, text))
+		}
+	}
+	if len(lines) == 0 && len(s.Effects) > 1 {
+		lines = append(lines, fmt.Sprintf("Clients noticed none of the %d faults that were measured.", len(s.Effects)))
+	}
+	if more := len(lines) - maxAnsweredFaults; more > 1 {
+		lines = append(lines[:maxAnsweredFaults], fmt.Sprintf("The report has the effects of %d more faults.", more))
+	}
+	if p := s.Staleness.SlowestToRevoke(); p != nil && time.Duration(p.Revoked) >= noticeableDelay {
+		lines = append(lines, s.Staleness.DescribeRevocationDelay())
+	}
+	return lines
+}
+
+func (e Effect) describe() (text string, wasNoticed bool) {
+	var sentences, unaffected, unknown []string
+	for _, s := range e.Services {
+		switch said := s.describeDamage(); {
+		case said != "":
+			sentences = append(sentences, said+s.describeLateRecovery(e))
+		case s.IsIncomplete || s.Recovery.State == RecoveryUnknown:
+			unknown = append(unknown, s.Label)
+		case s.describeStaleness() != "":
+			// A place that does not respond looks stale too, so only this case mentions the staleness.
+			sentences = append(sentences, wording.Capitalized(s.Label)+" kept succeeding, but "+s.describeStaleness())
+		default:
+			unaffected = append(unaffected, s.Label)
+		}
+	}
+	if len(unknown) > 0 {
+		sentences = append(sentences, "The effect on "+wording.List(unknown)+" could not be measured.")
+	}
+	wasNoticed = len(sentences) > 0
+	if len(unaffected) > 0 {
+		if first := e.Services[0]; first.Group == calls.Own && unaffected[0] != first.Label {
+			unaffected[0] = "the built-in load's " + unaffected[0]
+		}
+		sentences = append(sentences, wording.Capitalized(wording.List(unaffected))+" were not affected.")
+	}
+	return strings.Join(sentences, " "), wasNoticed
+}
+
+func (s ServiceEffect) describeDamage() string {
+	d := s.damage
+	before := s.Periods[experiment.PeriodBefore].P50
+	hasSlowed := before != nil && d.stopped == 0 && d.median > time.Duration(before.Time)*3/2+noticeableSlowdown
+	var clauses []string
+	switch {
+	case d.stopped > 0:
+		clauses = append(clauses, fmt.Sprintf("%s stopped for %v", s.Label, staleness.Duration(d.stopped)))
+	case hasSlowed:
+		clauses = append(clauses, fmt.Sprintf("%s slowed from %v to %v", s.Label, before, staleness.Duration(d.median)))
+	}
+	addShare := func(count int, verb string) {
+		if len(clauses) == 0 {
+			verb = strings.TrimPrefix(s.Label, "your ") + " " + verb
+		}
+		total := fmt.Sprint(d.requests)
+		if s.Group == calls.Own && len(clauses) == 0 {
+			total = "your " + total
+		}
+		clauses = append(clauses, fmt.Sprintf("%d of %s %s", count, total, verb))
+	}
+	if d.failed > 0 {
+		addShare(d.failed, "failed")
+	}
+	switch {
+	case d.slow == 0 || hasSlowed && d.slowest < 2*d.median+noticeableDelay:
+	case d.slowest >= noticeableDelay:
+		addShare(d.slow, fmt.Sprint("hung for up to ", staleness.Duration(d.slowest)))
+	case d.stopped == 0:
+		addShare(d.slow, fmt.Sprint("took longer than usual, up to ", staleness.Duration(d.slowest)))
+	}
+	if len(clauses) == 0 {
+		return ""
+	}
+	if last := len(clauses) - 1; last > 0 {
+		clauses[last] = "and " + clauses[last]
+	}
+	return wording.Capitalized(strings.Join(clauses, ", ")) + "."
+}
+
+func (s ServiceEffect) describeLateRecovery(e Effect) string {
+	switch r := s.Recovery; {
+	case r.IsBackground || e.To == nil || time.Duration(r.AfterEnd) < StableTime:
+		return ""
+	case r.State == NotRecovered:
+		return fmt.Sprintf(" They had not recovered %v after the fault.", r.AfterEnd)
+	}
+	return fmt.Sprintf(" They recovered only %v after the fault.", s.Recovery.AfterEnd)
+}
+
+func (s ServiceEffect) describeStaleness() string {
+	usual := staleness.Duration(0)
+	if before := s.Periods[experiment.PeriodBefore].Staleness; before != nil {
+		usual = before.Time
+	}
+	switch during := s.Periods[experiment.PeriodDuring].Staleness; {
+	case during == nil || during.Time < usual+max(during.Resolution, staleness.Duration(noticeableDelay)):
+		return ""
+	case during.IsLowerBound:
+		return fmt.Sprintf("a change had not reached %s after %v.", during.Place, during.Time)
+	default:
+		return fmt.Sprintf("changes took up to %v to reach %s.", during.Time, during.Place)
+	}
+}

@@ -1,0 +1,112 @@
+package series
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/leadership"
+	"github.com/posternhq/postern/chaos/measure"
+	"github.com/posternhq/postern/chaos/runner"
+	"github.com/posternhq/postern/chaos/staleness"
+	"github.com/posternhq/postern/chaos/verdict"
+	"github.com/posternhq/postern/internal/evidence"
+)
+
+const second = staleness.Duration(time.Second)
+
+// faultsWith returns a summary in which each effect on the writes belongs to a fault of ten seconds.
+func faultsWith(effects ...measure.ServiceEffect) (s measure.Summary) {
+	for _, effect := range effects {
+		effect.Group = "writes"
+		s.Effects = append(s.Effects, measure.Effect{To: new(10 * second), HasLaterFaults: true, Services: []measure.ServiceEffect{effect}})
+	}
+	return s
+}
+
+func describeReadings(readings []Reading) string {
+	var all []string
+	for _, r := range readings {
+		relation := "="
+		if r.IsLowerBound {
+			relation = ">"
+		}
+		all = append(all, fmt.Sprint(r.Name, relation, r.Value))
+	}
+	return strings.Join(all, ", ")
+}
+
+func TestReadingsOfFaults(t *testing.T) {
+	after := func(state measure.RecoveryState, seconds staleness.Duration) measure.ServiceEffect {
+		return measure.ServiceEffect{Recovery: measure.Recovery{State: state, Time: seconds * second}}
+	}
+	quick, slow := after(measure.Recovered, 1), after(measure.Recovered, 3)
+	background, incomplete, failing := slow, slow, after(measure.RecoveryUnknown, 0)
+	background.Recovery.IsBackground = true
+	incomplete.IsIncomplete = true
+	failed := &measure.Latency{Time: 5 * second, IsFailure: true}
+	stale := &measure.Staleness{Time: second, IsLowerBound: true}
+	failing.Periods = map[experiment.Period]measure.Figures{
+		experiment.PeriodDuring: {Requests: 10, ErrorPercent: new(60.0), P50: failed, Max: failed, Staleness: stale},
+		experiment.PeriodAfter:  {Requests: 10, ErrorPercent: new(10.0), P50: &measure.Latency{Time: second}},
+	}
+	for name, c := range map[string]struct {
+		summary measure.Summary
+		want    string
+	}{
+		"the worst fault":      {faultsWith(quick, slow, quick), "writes recovery=3000"},
+		"a background":         {faultsWith(background, quick), "writes recovery=1000"},
+		"unseen requests":      {faultsWith(incomplete), ""},
+		"too few requests":     {faultsWith(after(measure.RecoveryUnknown, 0)), ""},
+		"no recovery":          {faultsWith(after(measure.NotRecovered, 2)), "writes recovery>2000"},
+		"one of two is open":   {faultsWith(after(measure.NotRecovered, 2), slow), "writes recovery>3000"},
+		"ended with the fault": {faultsWith(after(measure.Recovered, 10)), "writes recovery>10000"},
+		"outlived the fault":   {faultsWith(after(measure.Recovered, 12)), "writes recovery=12000"},
+		"periods": {faultsWith(failing), "writes errors during=60, writes p50 during>5000, writes max during>5000, " +
+			"writes staleness during>1000, writes errors after=10, writes p50 after=1000"},
+		"revoked access": {
+			measure.Summary{Staleness: staleness.Summary{Places: []*staleness.Place{{Revocations: 1, Revoked: 2 * second}}}},
+			"revoked access=2000",
+		},
+		"writes that never resumed": {
+			measure.Summary{Leadership: leadership.Summary{
+				Writes: 1, Longest: leadership.Offset(time.Second), Stops: []leadership.Stop{{Unfinished: true}},
+			}},
+			"writes stopped>1000",
+		},
+	} {
+		if got := describeReadings(readingsOf(nil, c.summary)); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestReadingsOfPrograms(t *testing.T) {
+	e, problems := experiment.Parse([]byte(`title: t
+method:
+- {type: probe, name: time, tolerance: {type: range, target: stdout, range: [0, 1]}, provider: {type: process, path: echo, arguments: ["0.0004"]}}
+- {type: probe, name: speed, tolerance: {type: range, target: stdout, range: [1, 5]}, provider: {type: process, path: echo, arguments: ["7"]}}
+- {type: probe, name: count, tolerance: 0, provider: {type: process, path: echo, arguments: ["3"]}}
+- {type: probe, name: word, provider: {type: process, path: echo, arguments: [NaN]}}
+- {type: action, name: action, provider: {type: process, path: echo, arguments: ["9"]}}
+`))
+	if len(problems) > 0 {
+		t.Fatal(problems)
+	}
+	journal, err := runner.Execute(t.Context(), runner.Config{Experiment: e})
+	if err != nil {
+		t.Fatal(err)
+	}
+	run := NewRun(verdict.ComputeOutcome(e, journal, nil, verdict.Config{}), measure.Summary{})
+	want := []Reading{
+		Figure{Name: "time", Prominence: asked}.at(0.0004),
+		Figure{Name: "speed", Prominence: asked, HasFloor: true}.at(7),
+		Figure{Name: "count", Prominence: ordinary}.at(3),
+	}
+	if !slices.Equal(run.Figures, want) || run.Status != evidence.Failed {
+		t.Errorf("got %+v, want a failed run with %+v", run, want)
+	}
+}

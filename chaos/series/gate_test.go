@@ -1,0 +1,171 @@
+package series
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/posternhq/postern/internal/evidence"
+	"github.com/posternhq/postern/internal/file/textfile"
+)
+
+var (
+	probe      = Figure{Name: "probe", Unit: Milliseconds, Prominence: asked, Resolution: 10}
+	otherProbe = Figure{Name: "other probe", Unit: Milliseconds, Prominence: asked, Resolution: 10}
+	latency    = Figure{Name: "latency", Unit: Milliseconds, Prominence: ordinary, Resolution: 5, IsLatency: true}
+	rate       = Figure{Name: "rate", Unit: PerSecond, Resolution: 1}
+	throughput = Figure{Name: "throughput", Prominence: asked, HasFloor: true}
+)
+
+func (f Figure) at(value float64) Reading { return Reading{Figure: f, Value: value} }
+func (f Figure) over(value float64) Reading {
+	return Reading{Figure: f, Value: value, IsLowerBound: true}
+}
+
+// runsOf returns a series of five equal runs that have passed.
+func runsOf(readings ...Reading) *Series {
+	return &Series{Values: []string{""}, Repeat: 5, Runs: slices.Repeat([]Run{{Status: evidence.Observed, Figures: readings}}, 5)}
+}
+
+// varied returns a series with the values a and b.
+func varied(a, b float64) *Series {
+	s := &Series{Varied: "v", Values: []string{"a", "b"}, Repeat: 5, Runs: slices.Concat(runsOf(probe.at(a)).Runs, runsOf(probe.at(b)).Runs)}
+	for i := range s.Runs {
+		s.Runs[i].Value = s.Values[i/5]
+	}
+	return s
+}
+
+// noisy spreads the last figure of each run from a fifth to five times its value.
+func noisy(s *Series) *Series {
+	for i, factor := range []float64{0.2, 0.5, 1, 2, 5} {
+		figures := slices.Clone(s.Runs[i].Figures)
+		figures[len(figures)-1].Value *= factor
+		s.Runs[i].Figures = figures
+	}
+	return s
+}
+
+func TestGateDecisions(t *testing.T) {
+	const passes, fails, cannotTell = evidence.Observed, evidence.Failed, evidence.Missing
+	same := probe.at(1000)
+	for name, c := range map[string]struct {
+		before, after *Series
+		figure        string
+		want          evidence.Status
+	}{
+		"just within the limit":        {runsOf(same), runsOf(probe.at(1240)), "", passes},
+		"just above the limit":         {runsOf(same), runsOf(probe.at(1260)), "", fails},
+		"better":                       {runsOf(same), runsOf(probe.at(100)), "", passes},
+		"within the resolution":        {runsOf(probe.at(4)), runsOf(probe.at(12)), "", passes},
+		"a lower bound":                {runsOf(same), runsOf(probe.over(1000)), "", cannotTell},
+		"a lower bound that is worse":  {runsOf(same), runsOf(probe.over(2000)), "", fails},
+		"the main figure has vanished": {runsOf(latency.at(9), rate.at(5)), runsOf(rate.at(5)), "", cannotTell},
+		"a probe has vanished":         {runsOf(same, otherProbe.at(9)), runsOf(same), "", cannotTell},
+		"a probe is new":               {runsOf(same), runsOf(same, otherProbe.at(9)), "", cannotTell},
+		"a noisy second probe":         {runsOf(same, otherProbe.at(100)), noisy(runsOf(same, otherProbe.at(100))), "", cannotTell},
+		"no figures":                   {runsOf(), runsOf(), "", cannotTell},
+		"another figure is new":        {runsOf(same), runsOf(same, latency.at(9)), "", passes},
+		"the named figure is new":      {runsOf(same), runsOf(same, latency.at(9)), "latency", cannotTell},
+		"another figure is worse":      {runsOf(same, latency.at(10)), runsOf(same, latency.at(100)), "", fails},
+		"another figure is noisy":      {runsOf(same, latency.at(100)), noisy(runsOf(same, latency.at(100))), "", passes},
+		"a failure is no latency":      {runsOf(same, latency.at(10)), runsOf(same, latency.over(5000)), "", passes},
+		"the main latency has failed":  {runsOf(latency.at(10)), runsOf(latency.over(5000)), "", fails},
+		"a rate rises":                 {runsOf(same, rate.at(10)), runsOf(same, rate.at(100)), "", passes},
+		"the named rate rises":         {runsOf(same, rate.at(10)), runsOf(same, rate.at(100)), "rate", fails},
+		"the named rate falls":         {runsOf(same, rate.at(100)), runsOf(same, rate.at(10)), "rate", fails},
+		"the named rate stays":         {runsOf(same, rate.at(100)), runsOf(same, rate.at(90)), "rate", passes},
+		"a throughput falls":           {runsOf(throughput.at(100)), runsOf(throughput.at(10)), "", cannotTell},
+		"each value stays":             {varied(100, 1000), varied(100, 1000), "", passes},
+		"one value is worse":           {varied(1000, 100), varied(1000, 500), "", fails},
+		"values against one baseline":  {runsOf(same), varied(100, 1000), "", passes},
+		"one value exceeds it":         {runsOf(same), varied(100, 2000), "", fails},
+	} {
+		if got := c.after.SummarizeAgainst(c.before, c.figure, new(25.0)); got.Evidence.Status() != c.want {
+			t.Errorf("%s: got %v (%s), want %v", name, got.Evidence.Status(), got.Sentence, c.want)
+		}
+	}
+}
+
+func TestChangesWithoutAGate(t *testing.T) {
+	for want, pair := range map[Change][2]Reading{
+		Worse:      {probe.at(100), probe.at(200)},
+		Better:     {probe.at(200), probe.at(100)},
+		Same:       {probe.at(100), probe.at(105)},
+		CannotTell: {probe.at(200), probe.over(100)},
+		Higher:     {rate.at(10), rate.at(20)},
+		Lower:      {rate.at(20), rate.at(10)},
+	} {
+		got := runsOf(pair[1]).SummarizeAgainst(runsOf(pair[0]), "", nil)
+		if got.Differences[0].Change != want || got.Evidence.Status() != evidence.Observed {
+			t.Errorf("got %q, want a pass with the change %q", got.Sentence, want)
+		}
+	}
+}
+
+func TestOneRunDecidesTheSeries(t *testing.T) {
+	s := runsOf(probe.at(1))
+	for i, status := range []evidence.Status{evidence.Observed, evidence.Missing, evidence.Failed} {
+		s.Runs[i].Status = status
+		if got := s.Summarize("").Evidence.Status(); got != status {
+			t.Errorf("got %v, want %v", got, status)
+		}
+	}
+	if got := runsOf(probe.at(1)).Summarize("latency"); got.Evidence.Status() != evidence.Missing {
+		t.Errorf("without the named figure, got %q, want no pass", got.Sentence)
+	}
+}
+
+func TestRunThatCannotBePerformed(t *testing.T) {
+	s := &Series{Values: []string{""}, Repeat: 1}
+	s.Execute(t.Context(), Plan{
+		Parallel: 1,
+		Perform:  func(context.Context, int, uint64) (Run, error) { return runWith(1), errors.New("no port") },
+		Progress: func(Run, int, time.Duration) {},
+	})
+	if got := s.Summarize(""); got.Evidence.Status() != evidence.Missing || !strings.Contains(got.Sentence, "no port") {
+		t.Errorf("got %q, want an inconclusive series and the cause", got.Sentence)
+	}
+}
+
+func TestCheckBaseline(t *testing.T) {
+	for want, baseline := range map[string]*Series{
+		"simulated and real": {IsSimulated: true},
+		"varies w":           {Varied: "w", Values: []string{"a", "b"}},
+		"no runs with v=b":   {Varied: "v", Values: []string{"a"}},
+	} {
+		if err := varied(1, 2).CheckBaseline(baseline); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+	if err := errors.Join(varied(1, 2).CheckBaseline(runsOf()), varied(1, 2).CheckBaseline(varied(3, 4))); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestLoadRefusesOtherFiles(t *testing.T) {
+	path := filepath.Join(t.TempDir(), jsonFile)
+	const valid = `{"values": [""], "runs": [{}]}`
+	for _, text := range []string{valid, "{}", `{"values": ["a"], "runs": [{}]}`, valid + strings.Repeat(" ", textfile.MaxBytes)} {
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Load(path); (err == nil) != (text == valid) {
+			t.Errorf("Load of %d bytes returned %v", len(text), err)
+		}
+	}
+}
+
+func TestChartMarksLowerBounds(t *testing.T) {
+	for reading, want := range map[Reading]bool{probe.at(5): false, probe.over(5): true} {
+		s := runsOf(reading).Summarize("")
+		if got := strings.Contains(s.Chart(s.Rows[0]).String(), "at least"); got != want {
+			t.Errorf("%+v: got the mark: %v", reading, got)
+		}
+	}
+}
