@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"slices"
 	"time"
 
 	"github.com/posternhq/postern/dataplane/integration"
@@ -37,7 +36,7 @@ func (q *request) bufferSignedBody(r *http.Request) verdict {
 	}
 	q.body.share = q.memory.Share(q.claimedCaller.AccessKeyID)
 	begin := time.Now()
-	text, err := readAll(q.body.share.Reader(io.LimitReader(r.Body, integration.MaxBody+1)), r.ContentLength)
+	text, err := integration.ReadAll(q.body.share.Reader(io.LimitReader(r.Body, integration.MaxBody+1)), r.ContentLength)
 	q.body.waited = time.Since(begin)
 	switch {
 	case errors.Is(err, bodies.ErrLimit):
@@ -55,29 +54,3 @@ func (q *request) bufferSignedBody(r *http.Request) verdict {
 }
 
 func (q *request) releaseBodyMemory() { q.body.share.Release() }
-
-// maxBodyPrealloc is the largest buffer that is allocated in advance for a body, based only on the client's
-// Content-Length. Beyond this size, the buffer grows only as data arrives.
-const maxBodyPrealloc = 64 << 10
-
-// readAll is like io.ReadAll, but preallocates its buffer from the Content-Length that the client
-// announced.
-func readAll(r io.Reader, announced int64) ([]byte, error) {
-	if announced < 0 {
-		announced = 511
-	}
-	// The extra byte lets Read report EOF without growing the buffer.
-	b := make([]byte, 0, min(announced, maxBodyPrealloc)+1)
-	for {
-		n, err := r.Read(b[len(b):cap(b)])
-		b = b[:len(b)+n]
-		switch {
-		case err == io.EOF:
-			return b, nil
-		case err != nil:
-			return b, err
-		case len(b) == cap(b):
-			b = slices.Grow(b, len(b))
-		}
-	}
-}

@@ -158,7 +158,8 @@ func TestChunkedBodyOverTheLimitAfterTheHead(t *testing.T) {
 	body, feed := io.Pipe()
 	go func() {
 		defer close(sent)
-		_, _ = feed.Write(make([]byte, 1<<20))
+		// The edge reads 1 MiB ahead before it calls the backend.
+		_, _ = feed.Write(make([]byte, 2<<20))
 		<-answering
 		_, _ = feed.Write(make([]byte, integration.MaxBody))
 		_ = feed.Close()

@@ -82,7 +82,7 @@ func (q *request) bufferBody(r *http.Request) ([]byte, verdict) {
 		q.body.share = q.memory.Share("api/" + q.api.ID)
 		body = q.body.share.Reader(body)
 	}
-	text, err := readAll(body, r.ContentLength)
+	text, err := integration.ReadAll(body, r.ContentLength)
 	var tooLarge *http.MaxBytesError
 	switch {
 	case errors.Is(err, bodies.ErrLimit):

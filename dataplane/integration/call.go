@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/dataplane/mapping"
+	"github.com/posternhq/postern/dataplane/spool"
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
@@ -91,6 +92,8 @@ type Call struct {
 	BackendStatus int
 
 	upload *upload
+	// held is the part of the upload that was read ahead, or nil.
+	held *spool.Upload
 	// unsent is set in a dry run.
 	unsent *unsentRequest
 }

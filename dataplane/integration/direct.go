@@ -27,10 +27,14 @@ const (
 	// maxInformational is how many 1xx responses may precede the final response.
 	maxInformational = 5
 	bufferSize       = 4 << 10
+	// maxInlineBody is the size of a body that the buffers of a connection take, even if the backend does not read.
+	maxInlineBody = 32 << 10
+	// sendGrace is how long a call that has its response waits for the end of its own write.
+	sendGrace = 20 * time.Millisecond
 )
 
-// direct is an HTTP client transport for requests whose body is in memory. It does all I/O on the caller's
-// goroutine. A net/http Transport hands each request to one goroutine and each response to another, which
+// direct is an HTTP client transport for requests whose body is in memory. It does the I/O of small requests on the
+// caller's goroutine. A net/http Transport hands each request to one goroutine and each response to another, which
 // costs as much as sending both.
 //
 // No goroutine reads an idle connection, so direct checks that the backend has not closed it before reusing
@@ -58,7 +62,6 @@ type line struct {
 	to   origin
 	conn *conn
 	in   *bufio.Reader
-	out  *bufio.Writer
 	// open reports whether the idle connection is still usable, that is, the backend has neither closed it
 	// nor sent anything. See watch.
 	open  func() bool
@@ -77,9 +80,7 @@ func (d *direct) serves(r *http.Request) bool {
 	case d.blind.Load():
 		return false
 	case r.Body == nil, r.Body == http.NoBody:
-	case r.GetBody == nil, r.ContentLength > smallBody:
-		// Leave large or streamed bodies to net/http. A backend may respond before it has read such a body
-		// and then wait for its response to be read, which needs a second goroutine.
+	case r.GetBody == nil:
 		return false
 	}
 	for i := range len(r.URL.Host) {
@@ -140,7 +141,7 @@ func (d *direct) exchange(l *line, r *http.Request) (*http.Response, error) {
 	}
 	l.begin(until)
 	use.stop = context.AfterFunc(ends, l.interrupt)
-	res, err := l.call(r)
+	res, err := use.call(r)
 	if err != nil {
 		use.end(false)
 		return nil, err
@@ -155,13 +156,32 @@ func (d *direct) exchange(l *line, r *http.Request) (*http.Response, error) {
 	return res, nil
 }
 
-func (l *line) call(r *http.Request) (*http.Response, error) {
-	if err := http1.WriteRequest(l.out, r); err != nil {
+func (u *use) call(r *http.Request) (*http.Response, error) {
+	if r.ContentLength < 0 || r.ContentLength > maxInlineBody {
+		// A backend may respond before it has read the body, and then wait until its response is read.
+		u.sent = make(chan error, 1)
+		go func() { u.sent <- u.line.send(r) }()
+	} else if err := u.line.send(r); err != nil {
 		return nil, err
 	}
-	if err := l.out.Flush(); err != nil {
-		return nil, err
+	return u.line.receive(r)
+}
+
+// requestWriters holds buffers that are too large to keep with each idle connection.
+var requestWriters = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, 64<<10) }}
+
+func (l *line) send(r *http.Request) error {
+	out := requestWriters.Get().(*bufio.Writer)
+	defer requestWriters.Put(out)
+	defer out.Reset(nil)
+	out.Reset(l)
+	if err := http1.WriteRequest(out, r); err != nil {
+		return err
 	}
+	return out.Flush()
+}
+
+func (l *line) receive(r *http.Request) (*http.Response, error) {
 	for range maxInformational + 1 {
 		res, err := http1.ReadResponse(l.in, r)
 		if err != nil {
@@ -203,6 +223,8 @@ type use struct {
 	line *line
 	body io.ReadCloser
 	stop func() bool
+	// sent delivers the result of sending a large request. It is nil for a small one.
+	sent chan error
 	// kept is true if the connection can be reused for another call.
 	kept  bool
 	ended bool
@@ -233,8 +255,25 @@ func (u *use) Close() error {
 	return nil
 }
 
+// finishSending ends the write of a large request, and reports whether the connection can still be reused.
+func (u *use) finishSending(isReusable bool) bool {
+	if isReusable {
+		select {
+		case err := <-u.sent:
+			return err == nil
+		case <-time.After(sendGrace):
+		}
+	}
+	_ = u.line.conn.wire.Close()
+	<-u.sent
+	return false
+}
+
 func (u *use) end(kept bool) {
 	u.ended = true
+	if u.sent != nil {
+		kept = u.finishSending(kept)
+	}
 	// Close the connection unless it can go back to the idle pool. It can't if the call's context was
 	// canceled, because interrupt has then set an expired deadline on it.
 	if !u.stop() || !kept || u.line.in.Buffered() > 0 || !u.by.keep(u.line) {
@@ -252,7 +291,7 @@ func (d *direct) connect(ctx context.Context, r *http.Request) (*line, error) {
 		return nil, err
 	}
 	l := &line{to: origin{r.URL.Scheme, r.URL.Host}, conn: c}
-	l.in, l.out = bufio.NewReaderSize(l, bufferSize), bufio.NewWriterSize(l, bufferSize)
+	l.in = bufio.NewReaderSize(l, bufferSize)
 	quiet := watch(c.wire.Conn)
 	switch {
 	case quiet == nil:

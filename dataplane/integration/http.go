@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 
 	"github.com/posternhq/postern/dataplane/mapping"
 	"github.com/posternhq/postern/internal/aws/backendtls"
@@ -18,6 +19,9 @@ import (
 // bytes. Such a request always has a Content-Length, and it can be sent again
 // if an idle connection turns out to be closed.
 const smallBody = 16 << 10
+
+// maxHeldBody is the size up to which larger bodies are held too, as long as there is memory for them.
+const maxHeldBody = 1 << 20
 
 func (p *Pool) serveHTTP(w http.ResponseWriter, c *Call) (Fault, error) {
 	fault, err := p.exchange(w, c)
@@ -59,6 +63,11 @@ func (p *Pool) callBackend(ctx *limited, c *Call, respond func(*http.Response) (
 	if fault != None {
 		return fault, err
 	}
+	fault, err = p.holdUpload(c, out)
+	defer c.held.Release()
+	if fault != None {
+		return fault, err
+	}
 	ctx.sent()
 	way, err := p.way(c, out)
 	if err != nil {
@@ -85,6 +94,24 @@ func (p *Pool) callBackend(ctx *limited, c *Call, respond func(*http.Response) (
 		return Network, fmt.Errorf("backend answered %d", res.StatusCode)
 	}
 	return respond(res)
+}
+
+// holdUpload reads a streamed body ahead. A request whose whole body is held can be sent again, so it may use an idle connection.
+func (p *Pool) holdUpload(c *Call, out *http.Request) (_ Fault, err error) {
+	if c.upload == nil || c.unsent != nil || out.ContentLength > maxHeldBody {
+		return None, nil
+	}
+	if c.held, err = p.bodies.HoldUpload(c.upload, maxHeldBody); err != nil {
+		return unreadable(err)
+	}
+	held := c.held
+	if held.IsComplete {
+		out.Body = held.Open()
+		out.GetBody = func() (io.ReadCloser, error) { return held.Open(), nil }
+	} else {
+		out.Body = &rejoined{Reader: io.MultiReader(held.Open(), c.upload), Closer: c.upload}
+	}
+	return None, nil
 }
 
 // isDialError reports whether a call has failed because no connection came about.
@@ -202,7 +229,7 @@ func requestBody(c *Call, whole bool) (body []byte, length int64, fault Fault, e
 	if m, ok := in.Body.(*Memory); ok && m.Len() == len(m.text) {
 		return m.text, length, None, nil
 	}
-	body, err = io.ReadAll(io.LimitReader(in.Body, limit+1))
+	body, err = ReadAll(io.LimitReader(in.Body, limit+1), length)
 	switch {
 	case err != nil:
 		fault, err := unreadable(err)
@@ -216,6 +243,36 @@ func requestBody(c *Call, whole bool) (body []byte, length int64, fault Fault, e
 	// part that was already read.
 	in.Body = rejoin(body, in.Body)
 	return nil, -1, None, nil
+}
+
+// maxBodyPrealloc is the largest buffer that is allocated in advance for a body, based only on the client's
+// Content-Length. Beyond this size, the buffer grows only as data arrives.
+const maxBodyPrealloc = 64 << 10
+
+// ReadAll is like io.ReadAll, but preallocates its buffer from the Content-Length that the client
+// announced.
+func ReadAll(r io.Reader, announced int64) ([]byte, error) {
+	if announced < 0 {
+		announced = 511
+	}
+	// The extra byte lets Read report EOF without growing the buffer.
+	b := make([]byte, 0, min(announced, maxBodyPrealloc)+1)
+	for {
+		n, err := r.Read(b[len(b):cap(b)])
+		b = b[:len(b)+n]
+		switch {
+		case err == io.EOF:
+			return b, nil
+		case err != nil:
+			return b, err
+		case len(b) == cap(b):
+			growth := len(b)
+			if left := int(announced) - len(b); left >= 0 {
+				growth = min(growth, left+1)
+			}
+			b = slices.Grow(b, growth)
+		}
+	}
 }
 
 // damaged reports whether decoding a large request body as UTF-8 text would change it. It checks only the

@@ -19,7 +19,7 @@ type resender struct {
 	// The again transport sends requests that are safe to retry, if the direct transport cannot send them.
 	again *http.Transport
 	// once is the transport for all remaining requests, which must not be retried. It opens a new
-	// connection for each, which costs little compared with sending a large body.
+	// connection for each, which costs little compared with sending a body above maxHeldBody.
 	once *http.Transport
 }
 

@@ -18,6 +18,7 @@ import (
 	"testing"
 
 	"github.com/posternhq/postern/dataplane/mapping"
+	"github.com/posternhq/postern/dataplane/spool"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/test/poll"
 )
@@ -224,7 +225,7 @@ func (c *caller) call(method string, size int, header http.Header) (int, Fault, 
 
 func TestClosedIdleConnection(t *testing.T) {
 	for _, secure := range []bool{false, true} {
-		for _, size := range []int{0, 10, 20 << 10, 3 << 20} {
+		for _, size := range []int{0, 10, 20 << 10, 256 << 10, 3 << 20} {
 			for _, method := range []string{"GET", "POST", "PUT", "PATCH", "DELETE"} {
 				if runtime.GOOS != "linux" && (method == "POST" || method == "PATCH" || size > smallBody) {
 					continue // see acknowledged
@@ -255,7 +256,7 @@ func TestClosedIdleConnection(t *testing.T) {
 // breaks the connection: it may have processed the request.
 func TestPostIsNotDoubled(t *testing.T) {
 	for _, how := range []string{silently, brutally, atHeader} {
-		for _, size := range []int{0, 10, 20 << 10} {
+		for _, size := range []int{0, 10, 20 << 10, 256 << 10} {
 			t.Run(fmt.Sprintf("%s, %d bytes", how, size), func(t *testing.T) {
 				b := newCloser(t, false, map[int]string{1: how})
 				c := newCaller(t, b)
@@ -333,5 +334,37 @@ func TestStreamIsNotKept(t *testing.T) {
 	}
 	if want := "POST 5242880, POST 5242880, POST 5242880"; b.requests() != want {
 		t.Errorf("backend received %q, want %q", b.requests(), want)
+	}
+}
+
+func TestOrdinaryBodiesReuseConnections(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("an idle connection cannot be checked")
+	}
+	for _, size := range []int{20 << 10, 256 << 10, maxHeldBody} {
+		c := newCaller(t, newCloser(t, true, nil))
+		calls := 0
+		poll.Until(t, "a POST reuses a connection", func() bool {
+			if _, fault, err := c.call("POST", size, nil); fault != None {
+				t.Fatalf("%d bytes: fault %v, %v", size, fault, err)
+			}
+			calls++
+			return len(c.network.conns) < calls
+		})
+		if used := c.pool.bodies.MemoryUsed(); used != 0 {
+			t.Errorf("%d bytes are still held", used)
+		}
+	}
+}
+
+func TestBodyBeyondTheMemoryIsStreamed(t *testing.T) {
+	b := newCloser(t, false, nil)
+	c := newCaller(t, b)
+	c.pool.bodies = spool.NewStore(spool.Config{Memory: 512 << 10})
+	if _, fault, err := c.call("POST", 200_000, nil); fault != None || b.requests() != "POST 200000" {
+		t.Errorf("fault %v, %v; the backend received %q", fault, err, b.requests())
+	}
+	if c.pool.verified.direct.count != 0 {
+		t.Error("the body was held")
 	}
 }

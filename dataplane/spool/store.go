@@ -1,4 +1,5 @@
-// Package spool holds response bodies between their arrival from a backend and their delivery to a client.
+// Package spool holds response bodies between their arrival from a backend and their delivery to a client, and request bodies
+// that may have to be sent again.
 //
 // Bodies share a limited amount of memory. What does not fit goes to temporary files, so that slow clients neither
 // exhaust the memory nor delay other clients. A Store is safe for concurrent use, and a Body is not.
@@ -41,7 +42,9 @@ type Config struct {
 type Store struct {
 	dir          string
 	memory, disk budget
-	work         *semaphore.Weighted
+	// uploads counts the part of memory that holds requests.
+	uploads budget
+	work    *semaphore.Weighted
 	// guard makes a hung disk fail requests as a full disk does.
 	guard stall.Guard
 }
@@ -49,10 +52,11 @@ type Store struct {
 // NewStore returns an empty Store.
 func NewStore(cfg Config) *Store {
 	return &Store{
-		dir:    cfg.Dir,
-		memory: budget{limit: cmp.Or(cfg.Memory, DefaultMemory)},
-		disk:   budget{limit: cmp.Or(cfg.Disk, DefaultDisk)},
-		work:   semaphore.NewWeighted(workSpace),
+		dir:     cfg.Dir,
+		memory:  budget{limit: cmp.Or(cfg.Memory, DefaultMemory)},
+		uploads: budget{limit: cmp.Or(cfg.Memory, DefaultMemory) / uploadShare},
+		disk:    budget{limit: cmp.Or(cfg.Disk, DefaultDisk)},
+		work:    semaphore.NewWeighted(workSpace),
 	}
 }
 
