@@ -42,7 +42,7 @@ func Parse(a lambda.Answer) (*Answer, error) {
 		}
 		return nil, fmt.Errorf("the authorizer's function failed: %s", a.Message)
 	}
-	members, err := lambda.Members(a.Payload)
+	members, err := a.Members()
 	if err != nil {
 		return nil, fmt.Errorf("the authorizer's answer: %w", err)
 	}

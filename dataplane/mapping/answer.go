@@ -18,7 +18,7 @@ import (
 // answer is the response that the function of a proxy integration returned.
 type answer struct {
 	status  int
-	body    string
+	body    []byte
 	base64  bool
 	headers headers
 }
@@ -26,12 +26,12 @@ type answer struct {
 // proxyReply converts a function's result into a response. As on AWS, a result with an unknown member or a
 // value of the wrong type is malformed. A body that can't be decoded is a different error, for which API
 // Gateway returns 500.
-func (i *Integration) proxyReply(in *Input, payload []byte, header map[string][]string) (Reply, error) {
-	a, err := readAnswer(payload)
+func (i *Integration) proxyReply(in *Input, result lambda.Answer, header map[string][]string) (Reply, error) {
+	a, err := readAnswer(result)
 	if err != nil {
 		return Reply{}, &FunctionError{kind: ErrMalformed, Detail: err.Error()}
 	}
-	reply := Reply{Status: a.status, Replaced: true, Body: []byte(a.body)}
+	reply := Reply{Status: a.status, Replaced: true, Body: a.body}
 	// Decode a base64 body only if the first media type in the client's Accept header is one of the API's
 	// binary media types.
 	if a.base64 && i.binary.match(firstOf(in.Header["Accept"])) {
@@ -43,11 +43,11 @@ func (i *Integration) proxyReply(in *Input, payload []byte, header map[string][]
 	return reply, nil
 }
 
-func readAnswer(payload []byte) (a answer, err error) {
-	if trimmed := bytes.TrimSpace(payload); len(trimmed) == 0 || trimmed[0] != '{' {
+func readAnswer(result lambda.Answer) (a answer, err error) {
+	if trimmed := bytes.TrimSpace(result.Payload); len(trimmed) == 0 || trimmed[0] != '{' {
 		return a, fmt.Errorf("expected an object with statusCode, headers and body, not %.40q", trimmed)
 	}
-	members, err := lambda.Members(payload)
+	members, err := result.Members()
 	if err != nil {
 		return a, err
 	}
@@ -83,9 +83,9 @@ func readAnswer(payload []byte) (a answer, err error) {
 func (a *answer) setBody(m *lambda.Member) error {
 	switch m.Kind() {
 	case "string":
-		return json.Unmarshal(m.Value, &a.body)
+		a.body = m.Unquoted()
 	case "number":
-		a.body = string(m.Value)
+		a.body = bytes.Clone(m.Value)
 	case "null":
 	default:
 		return fmt.Errorf("body must be a string, not of the type %s; JSON.stringify and json.dumps make one", m.Kind())

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/posternhq/postern/internal/aws/lambda"
 )
 
 // No value of a function's headers is lost, whatever the case of their names. Values from multiValueHeaders
@@ -22,7 +24,7 @@ func TestHeadersOfAnswers(t *testing.T) {
 			map[string][]string{"X-Long": {"12345678901234567890"}, "X-Yes": {"true"}}},
 	} {
 		got := map[string][]string{}
-		if _, err := (&Integration{}).proxyReply(&Input{}, []byte(c.answer), got); err != nil {
+		if _, err := (&Integration{}).proxyReply(&Input{}, lambda.Answer{Payload: []byte(c.answer)}, got); err != nil {
 			t.Errorf("converting the function's response %s failed: %v", c.answer, err)
 		}
 		delete(got, "Content-Type")
@@ -33,7 +35,7 @@ func TestHeadersOfAnswers(t *testing.T) {
 }
 
 func TestNumberAsBody(t *testing.T) {
-	reply, err := (&Integration{}).proxyReply(&Input{}, []byte(`{"statusCode":200,"body":42}`), map[string][]string{})
+	reply, err := (&Integration{}).proxyReply(&Input{}, lambda.Answer{Payload: []byte(`{"statusCode":200,"body":42}`)}, map[string][]string{})
 	if err != nil || string(reply.Body) != "42" {
 		t.Errorf("got %q, %v, want the body 42", reply.Body, err)
 	}
@@ -41,7 +43,7 @@ func TestNumberAsBody(t *testing.T) {
 
 func TestBinaryAnswers(t *testing.T) {
 	i, in := &Integration{binary: binaryTypes{"Image/*", "text/x"}}, &Input{Header: map[string][]string{"Accept": {"image/png, */*"}}}
-	reply, err := i.proxyReply(in, []byte(`{"body":"aGk=","isBase64Encoded":true}`), map[string][]string{})
+	reply, err := i.proxyReply(in, lambda.Answer{Payload: []byte(`{"body":"aGk=","isBase64Encoded":true}`)}, map[string][]string{})
 	if err != nil || string(reply.Body) != "hi" {
 		t.Errorf("got %q, %v", reply.Body, err)
 	}
@@ -50,13 +52,13 @@ func TestBinaryAnswers(t *testing.T) {
 		`"isBase64Encoded":"False"`: "aGk=",
 		`"base64Encoded":true`:      "hi",
 	} {
-		reply, err := i.proxyReply(in, []byte(`{"body":"aGk=",`+member+`}`), map[string][]string{})
+		reply, err := i.proxyReply(in, lambda.Answer{Payload: []byte(`{"body":"aGk=",` + member + `}`)}, map[string][]string{})
 		if err != nil || string(reply.Body) != want {
 			t.Errorf("%s: got %q, %v, want %q", member, reply.Body, err, want)
 		}
 	}
 	// AWS responds with 500 in this case, and with 502 for a malformed reply.
-	if _, err = i.proxyReply(in, []byte(`{"body":"no base64!","isBase64Encoded":true}`), map[string][]string{}); err == nil || errors.Is(err, ErrFunction) {
+	if _, err = i.proxyReply(in, lambda.Answer{Payload: []byte(`{"body":"no base64!","isBase64Encoded":true}`)}, map[string][]string{}); err == nil || errors.Is(err, ErrFunction) {
 		t.Errorf("got %v", err)
 	}
 	for contentType, want := range map[string]bool{"image/svg+xml; charset=utf-8": true, "text/x": true, "text/xml": false, "imagery/png": false, "": false} {

@@ -3,6 +3,8 @@ package mapping
 import (
 	"errors"
 	"testing"
+
+	"github.com/posternhq/postern/internal/aws/lambda"
 )
 
 // TestMalformedReplies checks that the errors tell handler authors what to change.
@@ -17,7 +19,7 @@ func TestMalformedReplies(t *testing.T) {
 		{`{"multiValueHeaders":{"a":"b"}}`, `multiValueHeaders: header "a" must be a list of strings, not of the type string`},
 		{`{"statusCode":99}`, `statusCode 99 is not 200 to 599`},
 	} {
-		_, err := (&Integration{}).proxyReply(&Input{}, []byte(c.answer), map[string][]string{})
+		_, err := (&Integration{}).proxyReply(&Input{}, lambda.Answer{Payload: []byte(c.answer)}, map[string][]string{})
 		if want := ErrMalformed.Error() + ": " + c.want; err == nil || err.Error() != want || !errors.Is(err, ErrFunction) {
 			t.Errorf("%s:\ngot  %v\nwant %s", c.answer, err, want)
 		}

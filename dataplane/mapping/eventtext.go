@@ -17,13 +17,13 @@ type text []byte
 
 // value writes a value in the way of encoding/json.
 func (t text) value(v any) (text, error) {
-	var out bytes.Buffer
-	enc := json.NewEncoder(&out)
+	out := bytes.NewBuffer(t)
+	enc := json.NewEncoder(out)
 	enc.SetEscapeHTML(false)
 	if err := enc.Encode(v); err != nil {
 		return nil, fmt.Errorf("write the event: %w", err)
 	}
-	return append(t, bytes.TrimSuffix(out.Bytes(), []byte("\n"))...), nil
+	return bytes.TrimSuffix(out.Bytes(), []byte("\n")), nil
 }
 
 func (t text) string(s string) text {
@@ -134,7 +134,7 @@ const eventSize = 3 << 10
 func (e *event) text() ([]byte, error) {
 	size := eventSize
 	if e.Body != nil {
-		size += len(*e.Body) + len(*e.Body)/8
+		size += len(*e.Body) + len(*e.Body)/4
 	}
 	t, err := append(make(text, 0, size), '{').head(&e.head)
 	if err != nil {

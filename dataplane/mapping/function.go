@@ -94,7 +94,7 @@ func (i *Integration) Returned(in *Input, a lambda.Answer, header map[string][]s
 		if a.Failed {
 			return Reply{}, &FunctionError{kind: ErrFunction, Detail: a.Message}
 		}
-		return i.proxyReply(in, a.Payload, header)
+		return i.proxyReply(in, a, header)
 	}
 	r := i.choose(a.Message)
 	if r == nil {

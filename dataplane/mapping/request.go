@@ -199,4 +199,7 @@ func (i *Integration) refuses(name string) bool {
 func errRefused(name string) error { return fmt.Errorf("header %s can't be mapped", name) }
 
 // brokenValue reports whether a value could end its header line and start another.
-func brokenValue(v string) bool { return strings.ContainsAny(v, "\r\n\x00") }
+func brokenValue(v string) bool {
+	// For a long token, three searches are much faster than strings.ContainsAny.
+	return strings.Contains(v, "\r") || strings.Contains(v, "\n") || strings.Contains(v, "\x00")
+}

@@ -6,6 +6,7 @@ import (
 	"net/textproto"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/posternhq/postern/dataplane/mapping/jsonpath"
 	"github.com/posternhq/postern/internal/aws/lambda"
@@ -169,6 +170,8 @@ type message struct {
 	// hidden is the set of headers that mappings are not allowed to read.
 	hidden map[string]bool
 	body   []byte
+	// document parses the body once for all mappings. It is nil until the first one needs the body.
+	document func() (any, error)
 }
 
 // values returns the values of a source. An empty result means that the parameter is omitted. If a header
@@ -193,7 +196,7 @@ func (s *source) values(in *Input, from *message) []string {
 	case fromBody:
 		return []string{string(from.body)}
 	case fromBodyField:
-		v, ok := field(from.body, s.path)
+		v, ok := from.field(s.path)
 		if !ok && s.within != nil {
 			v, ok = errorField(from.body, s.within)
 		}
@@ -223,8 +226,12 @@ func (m *message) values(name string) []string {
 }
 
 // field returns a value in a JSON body: strings without quotes, anything else as JSON.
-func field(body []byte, path *jsonpath.Path) (string, bool) {
-	document, err := jsonpath.Parse(string(body))
+func (m *message) field(path *jsonpath.Path) (string, bool) {
+	body := m.body
+	if m.document == nil {
+		m.document = sync.OnceValues(func() (any, error) { return jsonpath.Parse(string(body)) })
+	}
+	document, err := m.document()
 	if err != nil {
 		return "", false
 	}
@@ -249,7 +256,7 @@ func errorField(body []byte, path *jsonpath.Path) (string, bool) {
 		return "", false
 	}
 	text, _ := members[i].Text()
-	return field([]byte(text), path)
+	return (&message{body: []byte(text)}).field(path)
 }
 
 // maxVisited limits how many JSON values one JSONPath lookup in a body may visit.

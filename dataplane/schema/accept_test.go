@@ -1,10 +1,12 @@
 package schema
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
@@ -15,17 +17,16 @@ func TestAccepts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// A pet's tags must be unique, which only the library checks.
 	for body, want := range map[string]bool{
 		`{"name": "Tomé", "age": 3, "kind": "cat"}`:                    true,
 		` { "age":0.5,"name":"Tom","mother":{"name":"Mia","age":9} } `: true,
-		`{"name": "Tom", "age": 3, "tags": []}`:                        false,
+		`{"name": "Tom", "age": 3, "tags": []}`:                        true,
 		`{"name": "Tom", "age": 3} {}`:                                 false,
 		`{"name": "Tom", "age": 03}`:                                   false,
 		`{"name": "Tom", "age": 3,}`:                                   false,
 		`{"name": "Tom"}`:                                              false,
 		`{"name": "Tom", "age": 30}`:                                   false,
-		`{"name": "Tom", "age": 29.999999999999999}`:                   false,
+		`{"name": "Tom", "age": 29.999999999999999}`:                   true,
 	} {
 		if got := m.shape.accepts([]byte(body)); got != want {
 			t.Errorf("%s: %v, want %v", body, got, want)
@@ -43,9 +44,9 @@ func TestAccepts(t *testing.T) {
 
 // For random schemas and bodies, the library also considers every accepted body valid.
 func TestAcceptsOnlyWhatFits(t *testing.T) {
-	rounds := 5000
+	rounds := 20_000
 	if testing.Short() {
-		rounds = 1000
+		rounds = 3000
 	}
 	accepted, fits := 0, 0
 	for seed := range rounds {
@@ -59,7 +60,7 @@ func TestAcceptsOnlyWhatFits(t *testing.T) {
 			body := g.value(3)
 			document, err := jsonschema.UnmarshalJSON(strings.NewReader(body))
 			fit := err == nil && m.full.Validate(document) == nil
-			if fit {
+			if fit && utf8.ValidString(body) {
 				fits++
 			}
 			if m.shape.accepts([]byte(body)) {
@@ -70,22 +71,74 @@ func TestAcceptsOnlyWhatFits(t *testing.T) {
 			}
 		}
 	}
-	if accepted < fits/3 {
+	if accepted < fits*9/10 {
 		t.Errorf("%d bodies fit, but only %d were accepted", fits, accepted)
 	}
+}
+
+// usualModels holds what OpenAPI generators and JSON encoders produce.
+var usualModels = map[string]string{
+	`{"type": "string", "maxLength": 3}`:                    `"\n\u00e9\ud83d\ude00"`,
+	`{"format": "date-time"}`:                               `"2027-01-01T10:00:00.5\u002B01:00"`,
+	`{"allOf": [{"required": ["a"]}, {"required": ["é"]}]}`: `{"a": 1, "\u00e9": 2}`,
+	`{"oneOf": [{"properties": {"k": {"enum": ["a"]}}}, {"properties": {"k": {"enum": ["b"]}}}]}`: `{"k": "b"}`,
+	`{"anyOf": [{"type": "string"}, {"type": "null"}]}`:                                           `null`,
+	`{"items": {"minimum": 0.01}}`:                                                                `[0.01, 0.30000000000000004, 1.0E10]`,
+	`{"items": {"multipleOf": 0.01}}`:                                                             `[19.99, -3]`,
+	`{"type": "integer", "maximum": 9223372036854775807}`:                                         `1234567890123456789`,
+	`{"items": {"enum": [1, null, true]}}`:                                                        `[1, null, true]`,
+	`{"uniqueItems": true}`:                                                                       `["a", {"a": [1]}, {"a": [2]}]`,
+	`{"minProperties": 1, "patternProperties": {"^x-": {"type": "string"}}}`:                      `{"x-a": ""}`,
+}
+
+func TestUsualModelsNeedNoLibrary(t *testing.T) {
+	for schema, body := range usualModels {
+		m, err := New(map[string]string{"M": schema}).Model("M")
+		if err != nil {
+			t.Fatal(err)
+		}
+		all := shapes{}
+		fast := all.of(m.full)
+		// From here on, the library refuses everything.
+		for part := range all {
+			part.Bool = new(false)
+		}
+		if !fast.accepts([]byte(body)) {
+			t.Errorf("%s does not accept %s", schema, body)
+		}
+	}
+}
+
+func FuzzAccepts(f *testing.F) {
+	for schema, body := range usualModels {
+		f.Add(schema, body)
+		f.Add(`{"not": `+schema+`}`, body)
+	}
+	f.Add(`{"uniqueItems": true}`, `[{"a": 0, "b": "a"}, {"b": "\u0061", "a": -0.0}]`)
+	f.Add(`{"not": {"properties": {"a": {"type": "null"}}}}`, `{"a": 1, "a": null}`)
+	f.Fuzz(func(t *testing.T, schema, body string) {
+		m, err := New(map[string]string{"M": schema}).Model("M")
+		if err != nil || !m.shape.accepts([]byte(body)) {
+			return
+		}
+		document, err := jsonschema.UnmarshalJSON(strings.NewReader(body))
+		if err := errors.Join(err, checkSize([]byte(body)), m.full.Validate(document)); err != nil {
+			t.Errorf("%s accepts %s, but the library says: %v", schema, body, err)
+		}
+	})
 }
 
 type generator struct{ *rand.Rand }
 
 func (g generator) pick(from ...string) string { return from[g.IntN(len(from))] }
 
-func (g generator) name() string { return g.pick(`"a"`, `"b"`, `"c"`, `"é"`) }
+func (g generator) name() string { return g.pick(`"a"`, `"b"`, `"c"`, `"é"`, `"\u00e9"`) }
 
 func (g generator) schema(depth int) string {
 	var all []string
 	add := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
 	for range g.IntN(3) {
-		switch g.IntN(12) {
+		switch g.IntN(23) {
 		case 0, 1:
 			add(`"type": "%s"`, g.pick("object", "array", "string", "number", "integer", "boolean", "null"))
 		case 2:
@@ -112,6 +165,24 @@ func (g generator) schema(depth int) string {
 			if depth > 0 {
 				add(`"properties": {%s: %s}`, g.name(), g.schema(depth-1))
 			}
+		case 12, 13, 14, 15:
+			if depth > 0 {
+				add(`"%s": [%s, %s]`, g.pick("allOf", "anyOf", "oneOf", "oneOf", "items"), g.schema(depth-1), g.schema(depth-1))
+			}
+		case 16, 17:
+			if depth > 0 {
+				add(`"not": %s`, g.schema(depth-1))
+			}
+		case 18:
+			add(`"patternProperties": {"^[ab]": %s}, "additionalProperties": false`, g.schema(0))
+		case 19:
+			add(`"multipleOf": %s`, g.pick("0.01", "0.5", "7", "1e-9"))
+		case 20:
+			add(`"uniqueItems": true`)
+		case 21:
+			add(`"format": "%s"`, g.pick("date-time", "email", "uuid"))
+		case 22:
+			add("%s", g.pick(`"minProperties": 2`, `"maxProperties": 1`, `"dependencies": {"a": ["b"]}`, `"$ref": "#"`, `"additionalItems": false`))
 		}
 	}
 	if len(all) == 2 && strings.SplitN(all[0], ":", 2)[0] == strings.SplitN(all[1], ":", 2)[0] {
@@ -127,7 +198,7 @@ func (g generator) value(depth int) string {
 	case 1, 2, 3:
 		return g.pick("0", "1", "-3", "7", "1.5", "1.0", "-0", "2e1", "1.50000000000000001", "12345678901234567890", "01", "1.")
 	case 4, 5:
-		return g.pick(`"a"`, `"ab"`, `"\\u0061"`, `""`, "\"a\tb\"", "\"\xff\"", `"éa`)
+		return g.pick(`"a"`, `"ab"`, `"\u0061"`, `"\ud83d\n"`, `"2027-01-01T00:00:00Z"`, `"1"`, `""`, "\"a\tb\"", "\"\xff\"", `"éa`)
 	}
 	if depth == 0 {
 		return g.name()

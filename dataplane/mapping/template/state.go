@@ -15,6 +15,8 @@ var (
 
 // state is the state of one rendering.
 type state struct {
+	patterns *patternCache
+
 	in  Input
 	out []byte
 	// limit is the maximum of len(out).

@@ -51,6 +51,8 @@ type Template struct {
 	// slots is the number of variables that the template uses.
 	slots  int
 	doubts []*Error
+
+	patterns patternCache
 }
 
 // Parse compiles a template. Its error is an *Error that says what to write instead.
@@ -101,6 +103,7 @@ func (t *Template) render(dst []byte, in *Input, steps int) ([]byte, error) {
 	s.out = dst
 	s.limit = len(dst) + MaxOutput
 	s.left = steps
+	s.patterns = &t.patterns
 	if cap(s.vars) < t.slots {
 		s.vars = make([]any, t.slots)
 	}

@@ -3,7 +3,6 @@ package template
 import (
 	"fmt"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf16"
@@ -102,11 +101,11 @@ func (s *state) callString(text, name string, args []any) (any, error) {
 	if i := strings.IndexByte(name, '/'); name[i:] == "/2" {
 		return s.callString2(text, name, with, args[1])
 	}
-	return withOther(text, name, with)
+	return s.withOther(text, name, with)
 }
 
 // withOther calls a string method that takes another string as its argument.
-func withOther(text, name, with string) (any, error) {
+func (s *state) withOther(text, name, with string) (any, error) {
 	switch name {
 	case "contains/1":
 		return strings.Contains(text, with), nil
@@ -129,7 +128,7 @@ func withOther(text, name, with string) (any, error) {
 	case "compareToIgnoreCase/1":
 		return int64(difference(strings.ToLower(text), strings.ToLower(with))), nil
 	case "matches/1":
-		re, err := compilePattern(`\A(?:` + with + `)\z`)
+		re, err := s.patterns.compile(`\A(?:` + with + `)\z`)
 		return err == nil && re.MatchString(text), err
 	}
 	return nil, nil
@@ -199,22 +198,13 @@ func substring(text string, args []any) (any, error) {
 	return u.part(int(from), int(to)), nil
 }
 
-// compilePattern compiles a regular expression.
-func compilePattern(text string) (*regexp.Regexp, error) {
-	re, err := regexp.Compile(text)
-	if err != nil {
-		return nil, fmt.Errorf("%w (lookaheads, lookbehinds and backreferences aren't available)", err)
-	}
-	return re, nil
-}
-
 // split implements Java's String.split. Without a limit, trailing empty parts are dropped.
 func (s *state) split(text string, args []any) (any, error) {
 	by, err := s.text(args[0])
 	if err != nil {
 		return nil, err
 	}
-	re, err := compilePattern(by)
+	re, err := s.patterns.compile(by)
 	if err != nil {
 		return nil, err
 	}
@@ -246,7 +236,7 @@ func (s *state) split(text string, args []any) (any, error) {
 // replace replaces the matches of a regular expression. In the replacement, $1 is the first group, and a
 // backslash makes the next character literal.
 func (s *state) replace(text, by, with string, limit int) (any, error) {
-	re, err := compilePattern(by)
+	re, err := s.patterns.compile(by)
 	if err != nil {
 		return nil, err
 	}

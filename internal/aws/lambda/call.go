@@ -101,6 +101,20 @@ type Answer struct {
 	Message string
 	// Header contains the response headers, which include the invocation's request ID.
 	Header http.Header
+
+	members []Member
+}
+
+// Members returns the members of the payload, which it parses only once.
+func (a *Answer) Members() ([]Member, error) {
+	if a.members != nil {
+		return a.members, nil
+	}
+	members, err := Members(a.Payload)
+	if err == nil {
+		a.members = members
+	}
+	return members, err
 }
 
 // ErrTooLarge says that an answer exceeds MaxPayload.
@@ -132,7 +146,7 @@ func Parse(res *http.Response, body []byte) (Answer, error) {
 	// Few responses describe an error, and parsing a large one is slow. So parse the body only if it could
 	// contain errorMessage or errorType, spelled either literally or with \u escapes.
 	if bytes.Contains(body, []byte("rror")) || bytes.Contains(body, []byte(`\u`)) {
-		described, message = describesError(body)
+		described, message = a.describesError()
 	}
 	switch {
 	case res.StatusCode == http.StatusBadRequest && strings.HasPrefix(res.Header.Get("X-Amzn-Errortype"), "InvalidRequestContent"):
@@ -150,18 +164,21 @@ func Parse(res *http.Response, body []byte) (Answer, error) {
 }
 
 // describesError reports whether an answer is an error object, and returns its message.
-func describesError(body []byte) (described bool, message string) {
+func (a *Answer) describesError() (described bool, message string) {
 	// A response need not be an object, so the error is ignored.
-	members, _ := Members(body)
+	members, _ := a.Members()
 	answers := false
 	for _, m := range members {
-		switch text, ok := m.Text(); {
-		case m.Name == "statusCode" && m.Kind() != "null":
-			answers = true
-		case m.Name == "errorMessage" && ok:
-			described, message = true, text
-		case m.Name == "errorType" && ok:
-			described = true
+		switch m.Name {
+		case "statusCode":
+			answers = answers || m.Kind() != "null"
+		case "errorMessage":
+			if text, ok := m.Text(); ok {
+				described, message = true, text
+			}
+		case "errorType":
+			_, ok := m.Text()
+			described = described || ok
 		}
 	}
 	return described && !answers, message

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+
+	"github.com/posternhq/postern/internal/rawjson"
 )
 
 // Member is a member of a JSON object that a function returned.
@@ -13,8 +15,25 @@ type Member struct {
 }
 
 // Members parses a JSON object that a function returned, preserving the order of its members. Names are
-// case-sensitive, as on AWS, whereas encoding/json would match struct fields in any case.
+// case-sensitive, as on AWS, whereas encoding/json would match struct fields in any case. The values share memory with payload.
 func Members(payload []byte) ([]Member, error) {
+	s := rawjson.Scanner{Text: payload}
+	if s.Peek() != '{' {
+		return decodeMembers(payload)
+	}
+	var list []Member
+	for more := s.Enter('}'); more; more = s.More('}') {
+		name, _ := s.Name()
+		list = append(list, Member{Name: string(rawjson.Unescape(nil, name)), Value: s.Value()})
+	}
+	if s.HasStopped() {
+		return decodeMembers(payload)
+	}
+	return list, nil
+}
+
+// decodeMembers is slower than Members, but describes errors and has no limits.
+func decodeMembers(payload []byte) ([]Member, error) {
 	dec := json.NewDecoder(bytes.NewReader(payload))
 	if t, err := dec.Token(); err != nil {
 		return nil, err
@@ -43,13 +62,15 @@ func Members(payload []byte) ([]Member, error) {
 func (m *Member) Text() (text string, ok bool) {
 	switch m.Kind() {
 	case "string":
-		err := json.Unmarshal(m.Value, &text)
-		return text, err == nil
+		return string(m.Unquoted()), true
 	case "number", "bool":
 		return string(m.Value), true
 	}
 	return "", false
 }
+
+// Unquoted decodes a value whose Kind is string.
+func (m *Member) Unquoted() []byte { return rawjson.Unescape([]byte{}, m.Value[1:len(m.Value)-1]) }
 
 // Kind returns the type of the value: object, array, string, number, bool or null.
 func (m *Member) Kind() string {
