@@ -11,6 +11,7 @@ import (
 	"net/http/httputil"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
@@ -47,6 +48,19 @@ func (s *Server) newTransport(b *balancer) *transport {
 	}}
 }
 
+// flushInterval lets the headers and the body of a response share a write. Responses of unknown length are flushed at once.
+const flushInterval = 5 * time.Millisecond
+
+type copyBuffer [32 << 10]byte
+
+var copyBufferPool = sync.Pool{New: func() any { return new(copyBuffer) }}
+
+// copyBuffers implements httputil.BufferPool.
+type copyBuffers struct{}
+
+func (copyBuffers) Get() []byte  { return copyBufferPool.Get().(*copyBuffer)[:] }
+func (copyBuffers) Put(b []byte) { copyBufferPool.Put((*copyBuffer)(b)) }
+
 // forward sends a request to a target of a group, and the target's response to the client.
 func (s *Server) forward(w http.ResponseWriter, r *request, g *group) {
 	t := g.chooseTarget(r.node, true)
@@ -68,9 +82,17 @@ func (s *Server) forward(w http.ResponseWriter, r *request, g *group) {
 	ctx, cancel := context.WithCancel(context.WithValue(r.Context(), pathKey{}, path))
 	defer cancel()
 	defer context.AfterFunc(t.health.drained, cancel)()
+	hasSizedBody := false
+	defer func() {
+		// If the target breaks its response, the client must still get the beginning.
+		if hasSizedBody {
+			_ = http.NewResponseController(w).Flush()
+		}
+	}()
 	proxy := &httputil.ReverseProxy{
 		Transport:     r.balancer.transports[node],
-		FlushInterval: -1,
+		FlushInterval: flushInterval,
+		BufferPool:    copyBuffers{},
 		ErrorLog:      slog.NewLogLogger(s.cfg.Logger.Handler(), slog.LevelDebug),
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.Out.URL.Scheme = strings.ToLower(g.GetGroup().GetProtocol())
@@ -95,6 +117,7 @@ func (s *Server) forward(w http.ResponseWriter, r *request, g *group) {
 			}
 			response.Body = x.watch(response.Body)
 			r.addResponseHeaders(response.Header)
+			hasSizedBody = response.ContentLength > 0
 			return nil
 		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {

@@ -53,11 +53,11 @@ func TestStreamPassesEachPieceOn(t *testing.T) {
 	w.stages[0].MethodSettings = map[string]*apigatewayv1.MethodSetting{"*/*": {CachingEnabled: new(true)}}
 	w.accessLog("$context.integration.responseTransferMode $context.integration.timeToAllHeaders $context.integration.timeToFirstContent")
 	r := start(t, w, quiet)
-	// A long header makes net/http serve the request instead of package http1.
-	for _, padding := range []int{1, 5000} {
+	// The header Proxy-Connection makes net/http serve the request instead of package http1.
+	for _, header := range []string{"X-Ordinary", "Proxy-Connection"} {
 		for _, last := range []string{"", "fail"} {
 			request, _ := http.NewRequestWithContext(t.Context(), "GET", proxyURL+"x", nil)
-			request.Header.Set("X-Padding", strings.Repeat("x", padding))
+			request.Header.Set(header, "keep-alive")
 			res, err := r.client(clientA, eniA).Do(request)
 			if err != nil || res.ContentLength != -1 || res.Uncompressed {
 				t.Fatalf("got %v and the error %v, want a chunked response without compression", res, err)

@@ -95,7 +95,7 @@ func sorted(h http.Header, room []string) []string {
 
 // clean makes a header value safe to write by replacing its line breaks.
 func clean(v string) string {
-	if !isValue(v) {
+	if strings.Contains(v, "\n") || strings.Contains(v, "\r") {
 		v = lineBreaks.Replace(v)
 	}
 	return strings.Trim(v, " \t\r\n")

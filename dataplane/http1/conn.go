@@ -2,9 +2,11 @@ package http1
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"crypto/tls"
 	"errors"
+	"io"
 	"net"
 	"net/http"
 	"runtime/debug"
@@ -14,9 +16,10 @@ import (
 )
 
 const (
-	// headSize is the maximum length of the request line and headers, in bytes, that this package parses
-	// itself. Longer requests go to net/http.
-	headSize = 4 << 10
+	// headSize is the buffer with which a connection begins. It grows to maxHeadSize for a request with longer
+	// headers, such as a large token. Still longer requests go to net/http.
+	headSize    = 4 << 10
+	maxHeadSize = 16 << 10
 	// slack is how much later than the configured timeout a connection's deadline may be. The margin lets
 	// consecutive requests share a deadline instead of each setting its own.
 	slack = 5 * time.Second
@@ -100,10 +103,13 @@ func (c *conn) next() bool {
 			c.method = c.head.Method
 			return true
 		}
-		if f == odd || len(data) == headSize {
+		if f == odd || len(data) == maxHeadSize {
 			_, _ = c.in.Discard(skipped)
 			c.odd = true
 			return false
+		}
+		if len(data) == c.in.Size() {
+			c.in = bufio.NewReaderSize(io.MultiReader(bytes.NewReader(data), c.tls), maxHeadSize)
 		}
 		if !waited {
 			c.readUntil(c.request.Add(c.server.HeaderTimeout))

@@ -15,7 +15,7 @@ func TestWrittenNames(t *testing.T) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		fmt.Fprint(w, WrittenNames(r))
 	})
-	long := strings.Repeat("x", 5<<10)
+	long := strings.Repeat("x", maxHeadSize+1)
 	request := func(method string, lines ...string) string {
 		return method + " / HTTP/1.1\r\nHost: api.test\r\n" + strings.Join(lines, "\r\n") + "\r\n\r\n"
 	}
