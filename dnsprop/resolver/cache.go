@@ -25,10 +25,9 @@ type cache struct {
 	capacity int
 	names    map[string]*list.Element
 	// recent is a list of *cachedName, with the most recently used name first.
-	recent list.List
-	// aliases maps each alias target to the cached names whose answers were resolved through it.
-	aliases map[string]map[string]bool
-	lookups Lookups
+	recent     list.List
+	dependents map[dependency]map[*cachedName]bool
+	lookups    Lookups
 }
 
 // cachedName holds the cached answers for one name. An NXDOMAIN applies to all query types (RFC 2308, 5). Any
@@ -38,8 +37,8 @@ type cachedName struct {
 	nxdomain *entry
 	types    []typedEntry
 	failure  Failure
-	// targets lists the alias targets under which cache.aliases refers to this name.
-	targets []string
+	// dependencies lists the keys under which cache.dependents refers to this name.
+	dependencies []dependency
 }
 
 type typedEntry struct {
@@ -60,7 +59,7 @@ type entry struct {
 }
 
 func newCache(capacity int) *cache {
-	return &cache{capacity: capacity, names: make(map[string]*list.Element), aliases: map[string]map[string]bool{}}
+	return &cache{capacity: capacity, names: make(map[string]*list.Element), dependents: map[dependency]map[*cachedName]bool{}}
 }
 
 // lookup returns the live entry that answers a question, or otherwise an expired
@@ -140,7 +139,7 @@ func (c *cache) store(name string, qtype uint16, e *entry) {
 		return
 	}
 	k := c.findOrAddName(name)
-	c.indexAliasTargets(k, e.Aliases)
+	c.index(k, e)
 	if !e.Exists {
 		// The new answer is NXDOMAIN, so drop the older answers for all types of this name.
 		k.nxdomain, k.types = e, nil
@@ -153,27 +152,9 @@ func (c *cache) store(name string, qtype uint16, e *entry) {
 	k.types = append(k.types, typedEntry{qtype, e})
 }
 
-// indexAliasTargets records that the cached answer for k was resolved through these alias targets, so that a change to a
-// target can find the cached names that depend on it. c.mu is held.
-func (c *cache) indexAliasTargets(k *cachedName, targets []string) {
-	for _, t := range targets {
-		if c.aliases[t] == nil {
-			c.aliases[t] = map[string]bool{}
-		}
-		if !c.aliases[t][k.name] {
-			c.aliases[t][k.name] = true
-			k.targets = append(k.targets, t)
-		}
-	}
-}
-
 func (c *cache) remove(el *list.Element) {
 	k := el.Value.(*cachedName)
-	for _, t := range k.targets {
-		if delete(c.aliases[t], k.name); len(c.aliases[t]) == 0 {
-			delete(c.aliases, t)
-		}
-	}
+	c.unindex(k)
 	delete(c.names, k.name)
 	c.recent.Remove(el)
 }
@@ -191,7 +172,7 @@ func (c *cache) flush() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	clear(c.names)
-	clear(c.aliases)
+	clear(c.dependents)
 	c.recent.Init()
 }
 

@@ -2,11 +2,9 @@ package resolver
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/miekg/dns"
 
-	"github.com/posternhq/postern/dnsprop/rdata"
 	"github.com/posternhq/postern/dnsprop/zone"
 )
 
@@ -14,8 +12,7 @@ import (
 // or 0 if it has no such data. For an unexpired entry, that is its expiry. An expired entry that is kept
 // for serving stale can be replaced at any moment, so the result is then the time at which to check again.
 //
-// Some answers also depend on other record sets, such as a wildcard. Such an answer counts as outdated if
-// it was fetched before the change had reached all name servers.
+// It covers the name and its ancestors, and dependentsStaleUntil covers all other names.
 func (c *cache) staleUntil(than zone.Version, at int64) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -44,57 +41,33 @@ func (c *cache) staleUntil(than zone.Version, at int64) int64 {
 			}
 		}
 	}
-	if hosted {
-		last = max(last, c.otherNamesStaleUntil(r, than, at))
-	}
-	return max(last, c.aliasesStaleUntilLocked(r.Name, than, at))
-}
-
-// otherNamesStaleUntil returns the time until which the cache may serve outdated answers for names other than r's
-// own, or 0. Other names are affected if r is a wildcard or a delegation, creates or deletes a zone, or
-// changes which names a wildcard matches. The check scans the whole cache, so dnsprop calls Stale only once
-// a change has reached all name servers. Progress queries use StaleIn, which does not wait for that. c.mu
-// is held.
-func (c *cache) otherNamesStaleUntil(r zone.Record, than zone.Version, at int64) (last int64) {
-	apex, wild := strings.CutPrefix(r.Name, "*.")
-	all := wild || r.Type == dns.TypeNS || r.Type == dns.TypeSOA
-	// top becomes the record's ancestor directly below the zone's apex. It is the highest name that may
-	// exist only because of this record.
-	top := r.Name
-	for up := top; up != than.Change.Zone.Apex; up, _ = zone.Parent(up) {
-		top = up
-	}
-	for name, el := range c.names {
-		covered := all && rdata.Within(name, apex)
-		for e := range el.Value.(*cachedName).entries() {
-			above, _ := strings.CutPrefix(e.Wildcard, "*.")
-			if covered || above != "" && rdata.Within(r.Name, above) || e.Shadowed && rdata.Within(name, top) ||
-				slices.ContainsFunc(e.Aliases, func(t string) bool { return all && rdata.Within(t, apex) || rdata.Within(t, top) }) {
-				last = max(last, e.staleUntilByFetchTime(than, at))
-			}
-		}
-	}
 	return last
 }
 
-// aliasesStaleUntil returns until when the cache may serve outdated answers for alias records that point to the
-// changed name, or 0. It is used for the caches of zones other than the changed one.
-func (c *cache) aliasesStaleUntil(than zone.Version, at int64) int64 {
+// dependentsStaleUntil returns the time until which the cache may serve outdated answers that have one of the dependencies
+// that a change has touched, or 0.
+func (c *cache) dependentsStaleUntil(change *zone.Change, touched map[dependency]bool, at int64) (last int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.aliasesStaleUntilLocked(than.Change.Records[than.Ordinal].Name, than, at)
-}
-
-// aliasesStaleUntilLocked returns the time until which cached alias records that point to target may serve data older
-// than the given version. c.mu is held.
-func (c *cache) aliasesStaleUntilLocked(target string, than zone.Version, at int64) (last int64) {
-	for name := range c.aliases[target] {
-		if el := c.names[name]; el != nil {
-			for e := range el.Value.(*cachedName).entries() {
-				if len(e.Aliases) > 0 {
-					last = max(last, e.staleUntilByFetchTime(than, at))
-				}
+	var current []dependency
+	check := func(k *cachedName, d dependency) {
+		for e := range k.entries() {
+			until := e.staleUntilByFetchTime(zone.Version{Change: change}, at)
+			if until <= last {
+				continue
 			}
+			// The index also has the dependencies of the name's other and earlier answers.
+			if current = e.appendDependencies(current[:0], k.name); slices.Contains(current, d) {
+				last = until
+			}
+		}
+	}
+	for d := range touched {
+		if el := c.names[d.name]; el != nil {
+			check(el.Value.(*cachedName), d)
+		}
+		for k := range c.dependents[d] {
+			check(k, d)
 		}
 	}
 	return last

@@ -79,26 +79,21 @@ func (s caches) allCaches() iter.Seq[*cache] {
 // changeStaleUntil returns the time until which any of the caches may serve data from before the change c, or 0 if
 // none can.
 func (s caches) changeStaleUntil(c *zone.Change, at int64) (last int64) {
-	if s.public == nil {
+	own := s.public
+	if c.Zone.Private {
+		own = s.hosted[c.Zone.ID]
+	}
+	if own == nil {
 		return 0
 	}
+	last = own.dependentsStaleUntil(c, dependenciesOn(c, true), at)
 	for i := range c.Records {
-		last = max(last, s.versionStaleUntil(zone.Version{Change: c, Ordinal: i}, at))
+		last = max(last, own.staleUntil(zone.Version{Change: c, Ordinal: i}, at))
 	}
-	return last
-}
-
-// versionStaleUntil returns until when any of the caches may answer with data older than a
-// version, for the name itself or for an alias that leads to it.
-func (s caches) versionStaleUntil(than zone.Version, at int64) int64 {
-	ref := than.Change.Zone
-	var last int64
-	if own := s.hosted[ref.ID]; ref.Private && own != nil {
-		last = own.staleUntil(than, at)
-	} else if !ref.Private {
-		last = s.public.staleUntil(than, at)
-		for _, c := range s.hosted {
-			last = max(last, c.aliasesStaleUntil(than, at))
+	if !c.Zone.Private && len(s.hosted) > 0 {
+		touched := dependenciesOn(c, false)
+		for _, other := range s.hosted {
+			last = max(last, other.dependentsStaleUntil(c, touched, at))
 		}
 	}
 	return last
