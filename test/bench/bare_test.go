@@ -27,6 +27,8 @@ const (
 	bareEnv    = "POSTERN_BENCH_BARE"
 	barePeer   = "peer"
 	bareBehind = "behind"
+	// bareJSON may be followed by the URL of a function. See jsonPeer.
+	bareJSON = "json:"
 )
 
 // serveBare runs a net/http server. As the peer of an edge, the server has the same response body, an endpoint's TLS
@@ -41,7 +43,9 @@ func serveBare(kind string) error {
 		}
 		_, _ = io.WriteString(w, body)
 	}))
-	if kind != barePeer && kind != bareBehind {
+	if function, isJSON := strings.CutPrefix(kind, bareJSON); isJSON {
+		handler = jsonPeer(function)
+	} else if kind != barePeer && kind != bareBehind {
 		to, err := url.Parse(kind)
 		if err != nil {
 			return err

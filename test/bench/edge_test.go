@@ -2,6 +2,7 @@ package bench
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -31,6 +32,8 @@ type side struct {
 	conns []*client
 	rates []float64 // requests per second, by round
 	used  time.Duration
+	// requests replaces requestsARound, unless it is zero.
+	requests int
 }
 
 // client is one keep-alive connection that always sends the same bytes. The cost of the clients is therefore small, and
@@ -82,6 +85,8 @@ func (c *client) do() error {
 	}
 }
 
+func (s *side) roundSize() int { return cmp.Or(s.requests, requestsARound) }
+
 func (s *side) round(b *testing.B) {
 	b.Helper()
 	used := processor(b, s.pid)
@@ -89,7 +94,7 @@ func (s *side) round(b *testing.B) {
 	var group sync.WaitGroup
 	for _, c := range s.conns {
 		group.Go(func() {
-			for range requestsARound / connections {
+			for range s.roundSize() / connections {
 				if err := c.do(); err != nil {
 					b.Error(err)
 					return
@@ -98,7 +103,7 @@ func (s *side) round(b *testing.B) {
 		})
 	}
 	group.Wait()
-	s.rates = append(s.rates, requestsARound/time.Since(began).Seconds())
+	s.rates = append(s.rates, float64(s.roundSize())/time.Since(began).Seconds())
 	s.used += processor(b, s.pid) - used
 }
 

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -58,7 +59,7 @@ func BenchmarkEdgeProxied(b *testing.B) {
 
 // cost returns the CPU time per request, in microseconds.
 func (s *side) cost() float64 {
-	return float64(s.used.Microseconds()) / float64(len(s.rates)*requestsARound)
+	return float64(s.used.Microseconds()) / float64(len(s.rates)*s.roundSize())
 }
 
 // call is a request that modifies the root resource of the tenant's API.
@@ -113,6 +114,26 @@ func atAddress(b *testing.B, pid int, address string) *side {
 
 func startHAProxy(b *testing.B, program, backend string) (pid int, address string) {
 	b.Helper()
+	return startProxy(b, fmt.Sprintf(haproxyConfig, backend), program, "-db", "-f")
+}
+
+const haproxyConfig = `global
+  nbthread 1
+defaults
+  mode http
+  option forwardfor
+  http-reuse always
+  timeout connect 5s
+  timeout client 60s
+  timeout server 60s
+listen bench
+  bind ADDRESS ssl crt DIR/pem ssl-min-ver TLSv1.2 ssl-max-ver TLSv1.2 alpn http/1.1
+  server backend %s
+`
+
+// startProxy runs a command whose last argument is a file with config. ADDRESS and DIR in config are replaced.
+func startProxy(b *testing.B, config, program string, args ...string) (pid int, address string) {
+	b.Helper()
 	port, err := freeport.Find()
 	if err != nil {
 		b.Fatal(err)
@@ -128,25 +149,13 @@ func startHAProxy(b *testing.B, program, backend string) (pid int, address strin
 		b.Fatal(err)
 	}
 	both := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate.Certificate[0]}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
-	config := fmt.Sprintf(`global
-  nbthread 1
-defaults
-  mode http
-  option forwardfor
-  http-reuse always
-  timeout connect 5s
-  timeout client 60s
-  timeout server 60s
-listen bench
-  bind %s ssl crt %s ssl-min-ver TLSv1.2 ssl-max-ver TLSv1.2 alpn http/1.1
-  server backend %s
-`, address, filepath.Join(dir, "pem"), backend)
+	config = strings.NewReplacer("ADDRESS", address, "DIR", dir).Replace(config)
 	for name, content := range map[string][]byte{"pem": both, "cfg": []byte(config)} {
 		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
 			b.Fatal(err)
 		}
 	}
-	cmd := exec.Command(program, "-db", "-f", filepath.Join(dir, "cfg"))
+	cmd := exec.Command(program, append(args, filepath.Join(dir, "cfg"))...)
 	cmd.Stderr = os.Stderr
 	if err := cmd.Start(); err != nil {
 		b.Fatal(err)
