@@ -14,7 +14,12 @@ func (p *Proxy) checkDatagram(ctx context.Context, where Where, to netip.AddrPor
 	if to.Addr().IsLoopback() || to.Port() == portDNS && isSystemNameserver(to.Addr()) {
 		return nil
 	}
-	place, err := p.placementOrLastKnown(ctx, where, time.Now().Add(-placementMaxAge))
+	since := time.Now().Add(-placementMaxAge)
+	// C libraries get here for each address of a name that they resolve, and must not wait for a slow control plane.
+	place, err := p.quickPlacement(ctx, where, since)
+	if err != nil || !place.Assigned.Contains(to.Addr()) {
+		place, err = p.placementOrLastKnown(ctx, where, since)
+	}
 	switch {
 	case err != nil && to.Addr().IsPrivate():
 		return newFailure(failGeneral, "place client %s: %w", where, err)
