@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/posternhq/postern/internal/display/progress"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -23,20 +24,14 @@ func (c *Cluster) Wait(ctx context.Context) error {
 		return err
 	}
 	defer conn.Close()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	stream, err := adminv1.NewAdminClient(conn).Wait(ctx, &adminv1.WaitRequest{})
-	for err == nil {
-		var m *adminv1.WaitResponse
-		m, err = stream.Recv()
-		if m.GetReached() {
-			return nil
-		}
-		if m.GetDone() {
-			return fmt.Errorf("a place refused version %d: %v", m.GetIndex(), m.GetBlocking())
-		}
+	m, err := progress.Await(ctx, adminv1.NewAdminClient(conn), &adminv1.WaitRequest{})
+	if err != nil {
+		return fmt.Errorf("wait for the latest version: %w", err)
 	}
-	return fmt.Errorf("wait for the latest version: %w", err)
+	if !m.GetReached() {
+		return fmt.Errorf("a place refused version %d: %v", m.GetIndex(), m.GetBlocking())
+	}
+	return nil
 }
 
 // AdvanceDNS moves the DNS clock forward, like `postern dns advance`. TTLs and the delays of the faults `dns ... lag`

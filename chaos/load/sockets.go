@@ -1,15 +1,16 @@
 package load
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"net"
 	"net/http"
-	"strings"
 	"sync"
 	"time"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/traffic"
 	"github.com/posternhq/postern/internal/channel"
+	"github.com/posternhq/postern/internal/display/progress"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/vpc/vpcclient"
 	"github.com/posternhq/postern/internal/watchdog"
@@ -138,25 +140,13 @@ func (s *Sockets) Wait(ctx context.Context, node Member, kinds []string) (uint64
 		return 0, err
 	}
 	defer conn.Close()
-	stream, err := adminv1.NewAdminClient(conn).Wait(ctx, &adminv1.WaitRequest{Kinds: kinds})
-	if err != nil {
-		return 0, err
+	last, err := progress.Await(ctx, adminv1.NewAdminClient(conn), &adminv1.WaitRequest{Kinds: kinds})
+	if last.GetReached() {
+		return last.GetIndex(), nil
 	}
-	var blocking []string
-	for {
-		answer, err := stream.Recv()
-		if err != nil && len(blocking) > 0 {
-			return 0, fmt.Errorf("%s: %w", strings.Join(blocking, ", "), err)
-		}
-		if err != nil {
-			return 0, err
-		}
-		blocking = blocking[:0]
-		for _, p := range answer.GetBlocking() {
-			blocking = append(blocking, fmt.Sprintf("%s has version %d, not %d", p.GetId(), p.GetVersion(), answer.GetIndex()))
-		}
-		if answer.GetReached() {
-			return answer.GetIndex(), nil
-		}
+	err = cmp.Or(err, errors.New("a place refused the version"))
+	for _, p := range last.GetBlocking() {
+		err = fmt.Errorf("%s has version %d, not %d: %w", p.GetId(), p.GetVersion(), last.GetIndex(), err)
 	}
+	return 0, err
 }

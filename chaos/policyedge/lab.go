@@ -1,6 +1,7 @@
 package policyedge
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -21,6 +22,7 @@ import (
 	"github.com/posternhq/postern/deploy/local"
 	"github.com/posternhq/postern/internal/aws/organization"
 	"github.com/posternhq/postern/internal/channel"
+	"github.com/posternhq/postern/internal/display/progress"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
@@ -165,17 +167,11 @@ func (l *lab) deploy(ctx context.Context, p *subject, signed bool) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	stream, err := l.admin.Wait(ctx, &adminv1.WaitRequest{})
-	for err == nil {
-		var progress *adminv1.WaitResponse
-		progress, err = stream.Recv()
-		if progress.GetReached() {
-			return nil
-		}
-		if progress.GetDone() {
-			err = fmt.Errorf("the edge refused it: %v", progress.GetBlocking())
-		}
+	last, err := progress.Await(ctx, l.admin, &adminv1.WaitRequest{})
+	if last.GetReached() {
+		return nil
 	}
+	err = cmp.Or(err, fmt.Errorf("the edge refused it: %v", last.GetBlocking()))
 	return explain("deploy "+p.name, err)
 }
 

@@ -5,12 +5,11 @@ package projectcheck
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"time"
 
+	"github.com/posternhq/postern/internal/display/progress"
 	"github.com/posternhq/postern/internal/evidence"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
@@ -227,15 +226,8 @@ func (r *Report) sortFindings() {
 
 // Settle waits until every edge and DNS server shows the latest version. It returns a doubt if they do not in time.
 func Settle(ctx context.Context, admin adminv1.AdminClient, timeout time.Duration) (*Finding, error) {
-	stream, err := admin.Wait(ctx, &adminv1.WaitRequest{Kinds: []string{"edges", "dns"}, TimeoutMs: timeout.Milliseconds()})
-	var last *adminv1.WaitResponse
-	for err == nil && !last.GetDone() {
-		last, err = stream.Recv()
-	}
-	switch {
-	case errors.Is(err, io.EOF):
-		return nil, errors.New("the cluster ended the wait without a result")
-	case err != nil || last.GetReached():
+	last, err := progress.Await(ctx, admin, &adminv1.WaitRequest{Kinds: []string{"edges", "dns"}, TimeoutMs: timeout.Milliseconds()})
+	if err != nil || last.GetReached() {
 		return nil, err
 	}
 	return &Finding{

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/posternhq/postern/internal/display/progress"
 	"github.com/posternhq/postern/internal/evidence"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
@@ -17,14 +18,11 @@ const propagationTimeout = 2 * time.Second
 // awaitEdges gives the edges a moment to receive the newest version, because a load test usually follows a deployment.
 // The result names that version, and the edges that still lack it.
 func awaitEdges(ctx context.Context, admin adminv1.AdminClient) (*adminv1.WaitResponse, error) {
-	stream, err := admin.Wait(ctx, &adminv1.WaitRequest{Kinds: []string{"edges"}, TimeoutMs: propagationTimeout.Milliseconds()})
-	for err == nil {
-		var progress *adminv1.WaitResponse
-		if progress, err = stream.Recv(); progress.GetDone() {
-			return progress, nil
-		}
+	last, err := progress.Await(ctx, admin, &adminv1.WaitRequest{Kinds: []string{"edges"}, TimeoutMs: propagationTimeout.Milliseconds()})
+	if err != nil {
+		return nil, fmt.Errorf("wait for the edges: %w", err)
 	}
-	return nil, fmt.Errorf("wait for the edges: %w", err)
+	return last, nil
 }
 
 // requireNewestVersion requires that the load tested the cluster's configuration, and not an older one that an edge

@@ -163,13 +163,9 @@ func (c *Wait) follow(
 // over, or if the cluster does not respond.
 func (c *Wait) interim(ctx context.Context, client adminv1.AdminClient, version uint64) string {
 	// The node sends progress only when a place arrives, so ask for the current state of the other places.
-	stream, err := client.Wait(ctx, &adminv1.WaitRequest{Index: version, Kinds: c.For, TimeoutMs: time.Second.Milliseconds()})
-	var m *adminv1.WaitResponse
-	for err == nil && !m.GetDone() {
-		m, err = stream.Recv()
-	}
+	m, err := progress.Await(ctx, client, &adminv1.WaitRequest{Index: version, Kinds: c.For, TimeoutMs: time.Second.Milliseconds()})
 	obstacles := explain(ctx, client, m)
-	if ctx.Err() != nil {
+	if err != nil || ctx.Err() != nil {
 		return ""
 	}
 	var text strings.Builder

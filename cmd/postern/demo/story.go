@@ -25,6 +25,7 @@ import (
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/deploy/local"
 	"github.com/posternhq/postern/internal/channel"
+	"github.com/posternhq/postern/internal/display/progress"
 	"github.com/posternhq/postern/internal/httpguard"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
@@ -167,22 +168,14 @@ func (s *story) checkShowing(what, want, got, text string) {
 
 // awaitEdges waits until every edge has applied the last write.
 func (s *story) awaitEdges() error {
-	stream, err := s.admin.Wait(s.ctx, &adminv1.WaitRequest{Kinds: []string{"edges"}, TimeoutMs: 20_000})
+	m, err := progress.Await(s.ctx, s.admin, &adminv1.WaitRequest{Kinds: []string{"edges"}, TimeoutMs: 20_000})
 	if err != nil {
-		return err
+		return fmt.Errorf("wait for the edges: %w", err)
 	}
-	for {
-		m, err := stream.Recv()
-		if err != nil {
-			return fmt.Errorf("wait for the edges: %w", err)
-		}
-		if m.GetDone() {
-			if !m.GetReached() {
-				return fmt.Errorf("the edges did not reach version %d: %s", m.GetIndex(), cli.Blockers(m.GetBlocking()))
-			}
-			return nil
-		}
+	if !m.GetReached() {
+		return fmt.Errorf("the edges did not reach version %d: %s", m.GetIndex(), cli.Blockers(m.GetBlocking()))
 	}
+	return nil
 }
 
 // client returns an HTTP client at a location: a VPC id, "internet" or

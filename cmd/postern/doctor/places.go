@@ -78,10 +78,10 @@ func slowEdges(ctx context.Context, client adminv1.AdminClient, s *adminv1.Statu
 	catchUp := liveness.Timing{RoundTrip: condition.SlowestRoundTrip(s)}.Duration(liveness.Read)
 	ctx, cancel := context.WithTimeout(ctx, catchUp+patience)
 	defer cancel()
-	stream, err := client.Wait(ctx, &adminv1.WaitRequest{Index: s.GetIndex(), Kinds: []string{"edges"}, TimeoutMs: catchUp.Milliseconds()})
-	var result *adminv1.WaitResponse
-	for err == nil && !result.GetDone() {
-		result, err = stream.Recv()
+	request := &adminv1.WaitRequest{Index: s.GetIndex(), Kinds: []string{"edges"}, TimeoutMs: catchUp.Milliseconds()}
+	result, err := progress.Await(ctx, client, request)
+	if err != nil {
+		return nil
 	}
 	for _, p := range result.GetBlocking() {
 		ids = append(ids, p.GetId())
