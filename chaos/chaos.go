@@ -352,7 +352,7 @@ func (r *Result) Write(out string, page report.Input) error {
 func DelaysDNSChanges(e *experiment.Experiment) bool {
 	return slices.ContainsFunc(slices.Concat(e.Method, e.Rollbacks), func(a *experiment.Activity) bool {
 		p := a.Provider.Postern
-		return p != nil && check.DelaysDNSChanges(p.Fault)
+		return p != nil && p.Fault.DelaysChangesBeyond(check.Quick)
 	})
 }
 

@@ -36,7 +36,7 @@ var (
 )
 
 var faultKinds = []faultKind{
-	{"partition", 5, composed(directions, linkEnds, []string{"cut", "blackhole"})},
+	{"partition", 5, composed(directions, linkEnds, []string{"cut", "blackhole", "firewall"})},
 	{transferKind, 5, drawTransfers},
 	{MembershipKind, 1, drawReplacement},
 	{"kill", 2, composed([]string{"process"}, processTargets, []string{"kill"})},

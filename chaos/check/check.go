@@ -247,7 +247,7 @@ func (f *faultTracker) add(l history.Line) {
 				f.lastFaultStart[guarantee] = l.Call
 			}
 		}
-		if parsed, err := fault.Parse(l.Value); err == nil && (parsed.Kind == fault.Clock || DelaysDNSChanges(parsed)) {
+		if parsed, err := fault.Parse(l.Value); err == nil && (parsed.Kind == fault.Clock || parsed.DelaysChangesBeyond(Quick)) {
 			f.dnsDelayed = true
 		}
 	case history.Machine:

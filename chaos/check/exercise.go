@@ -105,13 +105,6 @@ func (e *effectiveFaults) disturbedParts() fault.Parts {
 // Quick is the longest DNS propagation time for which a run waits for the DNS servers.
 const Quick = 10 * time.Second
 
-// DelaysDNSChanges reports whether the fault f can postpone DNS changes until long after the fault ends, or
-// forever. Such a delay is by design: a change's propagation times are fixed when it is committed.
-func DelaysDNSChanges(f fault.Fault) bool {
-	return f.Recorded() && !f.IsOutage() && f.Effect != fault.Slow &&
-		(f.Effect == fault.Lost || f.Effect == fault.Reorder || f.Time > Quick)
-}
-
 // disturbedParts returns the parts of the cluster that a fault, or an operation such as a restart, can disturb.
 func disturbedParts(l history.Line) fault.Parts {
 	if f, err := fault.Parse(l.Value); err == nil {

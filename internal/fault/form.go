@@ -35,6 +35,8 @@ const (
 	Persists
 	// Unseen faults can fail a request before it reaches any edge.
 	Unseen
+	// DelaysChanges means that a DNS change of that time arrives late even after the fault: by the fault's time, or without a limit.
+	DelaysChanges
 )
 
 // forms is the table of all faults.
@@ -82,11 +84,11 @@ var forms = map[Kind]map[Effect]form{
 		Down:     {[]argument{perhaps}, noHop, nameServers, never, Simulated | Unseen, noQuery},
 		ServFail: {[]argument{perhaps}, noHop, nameServers, never, Simulated | Unseen, noQuery},
 		Slow:     {[]argument{howLong, perhaps}, noHop, nameServers, never, Slows | Unseen, noQuery},
-		Lag:      {[]argument{howLong}, noHop, nameServers, never, Simulated, noChange},
-		Lost:     {nil, noHop, nameServers, never, 0, noChange},
-		Reorder:  {nil, noHop, nameServers, never, 0, noChange},
+		Lag:      {[]argument{howLong}, noHop, nameServers, never, Simulated | DelaysChanges, noChange},
+		Lost:     {nil, noHop, nameServers, never, DelaysChanges, noChange},
+		Reorder:  {nil, noHop, nameServers, never, DelaysChanges, noChange},
 	},
-	Endpoints: {Late: {[]argument{howLong}, noHop, noPart, never, 0, noInterface}},
+	Endpoints: {Late: {[]argument{howLong}, noHop, noPart, never, DelaysChanges, noInterface}},
 	Zone:      linkOutages(Unseen),
 	Region:    {Down: outageForm(Unseen)},
 	Endpoint:  serverOutages(Unseen),
@@ -155,6 +157,11 @@ func Forms() (all []Fault) {
 
 // Has reports whether the fault has a trait. The zero Fault has no traits.
 func (f Fault) Has(t Trait) bool { return f.form().traits&t != 0 }
+
+// DelaysChangesBeyond reports whether the fault can postpone DNS changes by more than a limit.
+func (f Fault) DelaysChangesBeyond(limit time.Duration) bool {
+	return f.Has(DelaysChanges) && (len(f.form().arguments) == 0 || f.Time > limit)
+}
 
 // IsMild reports whether a cluster must tolerate the fault everywhere at once.
 func (f Fault) IsMild() bool { return f.form().isMild != nil && f.form().isMild(f) }
