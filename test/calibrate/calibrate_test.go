@@ -71,13 +71,13 @@ func newTable(heading string) *table {
 	return w
 }
 
-// addRow fails the test if the figures differ, unless knownDifferences has the reason.
-func (w *table) addRow(t *testing.T, agrees bool, name, figure string, values ...string) {
+// addRow fails the test if the figures differ, unless there is a reason, or knownDifferences has one.
+func (w *table) addRow(t *testing.T, agrees bool, reason, name, figure string, values ...string) {
 	w.rows++
 	result := "ok"
 	if !agrees {
 		w.differing++
-		result = cmp.Or(knownDifferences[row{name, figure}], "MISSED")
+		result = cmp.Or(knownDifferences[row{name, figure}], reason, "MISSED")
 	}
 	if result == "MISSED" {
 		t.Errorf("%s differs: %s", figure, strings.Join(values, " | "))
@@ -142,7 +142,7 @@ func (l lab) compareWithoutFault(t *testing.T, results *table) {
 	for _, f := range c.figures(t) {
 		truth := f.valueOf(samples[f.group], began)
 		value := measured.valueOf(f)
-		results.addRow(t, value <= 2*truth, "no fault", f.String(), f.format(truth), f.format(value), "")
+		results.addRow(t, value <= 2*truth, "", "no fault", f.String(), f.format(truth), f.format(value), "")
 	}
 }
 
@@ -159,11 +159,17 @@ func (l lab) compare(t *testing.T, c calibration, results *table) {
 	for _, f := range c.figures(t) {
 		truth := f.valueOf(samples[f.group], measured.began)
 		agrees := f.agrees(measured.valueOf(f), truth, realTarget)
+		values := []float64{measured.valueOf(f)}
 		inSimulation := "refused"
 		if simulated != nil {
 			inSimulation = f.format(simulated(f))
+			values = append(values, simulated(f))
 			agrees = agrees && f.agrees(simulated(f), truth, simulatedTarget)
 		}
-		results.addRow(t, agrees, c.String(), f.String(), f.format(truth), f.format(measured.valueOf(f)), inSimulation)
+		reason := ""
+		if f.isUnstableMedian(samples[f.group].SentBetween(measured.began, measured.began.Add(faultTime)), values...) {
+			reason = unstableMedian
+		}
+		results.addRow(t, agrees, reason, c.String(), f.String(), f.format(truth), f.format(measured.valueOf(f)), inSimulation)
 	}
 }

@@ -38,7 +38,7 @@ var calibrations = []calibration{
 	{fault: "link edges nodes firewall"},
 	// TLS 1.2 takes two round trips, and the request a third.
 	{fault: "links clients edges delay 50ms", known: known(apiCalls, median, 300, 300)},
-	{fault: "links clients dns delay 50ms", known: known(queries, median, 100, 100)},
+	{fault: "links clients dns delay 100ms", known: known(queries, median, 200, 200)},
 	// A write waits for the entry in flight and for its own entry, and a follower must first forward it.
 	{fault: slowNetwork, known: known(writes, median, 100, 300)},
 	{fault: "links clients edges loss 15%"},
