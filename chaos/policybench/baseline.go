@@ -277,7 +277,7 @@ func (b *Benchmark) match(s *savedRuns) error {
 		s.incomparable = "its release generated other requests, with shorter values"
 	case s.setup[workloadKey] != setup[workloadKey]:
 		return errors.New("was measured with other requests, another --bind or other kinds of policies; " +
-			"generated requests change with the policy, so give both commands the same --requests")
+			"generated requests change with the policy and the release, so give both commands the same --requests")
 	}
 	return nil
 }

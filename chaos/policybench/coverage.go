@@ -1,8 +1,6 @@
 package policybench
 
 import (
-	"strings"
-
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/dataplane/policy/jsonlines"
 	"github.com/posternhq/postern/internal/display/wording"
@@ -34,6 +32,9 @@ func (c *Config) describeCoverage(result *evidence.Result, subjects []*subject) 
 // describeSubject lists what was left out for one policy or workload.
 func (c *Config) describeSubject(result *evidence.Result, s *subject) {
 	name := s.main.name
+	if unreached := s.main.unreached; len(unreached) > 0 {
+		result.Exclude("No request was found that reaches %s of %s.", s.main.nameStatements(unreached), name)
+	}
 	for _, class := range []Class{Allowed, Denied} {
 		if len(s.members(class)) == 0 {
 			result.Exclude("No request is %s by %s, so the time of such requests was not measured.", class, name)
@@ -69,7 +70,6 @@ func excludeForeignRequests(result *evidence.Result, subjects []*subject) {
 // excludeUnreached names the statements whose cost the requests do not measure, such as those for another stage.
 func (c *Config) excludeUnreached(result *evidence.Result, subjects []*subject) {
 	const maxComparisons = 10_000_000
-	const maxListed = 5
 	var requests []*policy.Request
 	seen := map[[2]string]bool{}
 	for _, q := range subjects[0].queries {
@@ -86,16 +86,12 @@ func (c *Config) excludeUnreached(result *evidence.Result, subjects []*subject) 
 			continue
 		}
 		unreached := doc.UnreachedStatements(requests)
-		var names []string
-		for _, i := range unreached[:min(len(unreached), maxListed)] {
-			names = append(names, wording.Statement(i, doc.Sid(i)))
-		}
-		if c.hasLimit() && len(names) > 0 && len(unreached) == doc.Statements() {
+		if c.hasLimit() && len(unreached) > 0 && len(unreached) == doc.Statements() {
 			result.AddDoubt("unreached-policy", "No request matches a resource of %s, so its conditions were not measured. "+
 				"Check the requests' API and stage.", s.main.name)
-		} else if len(names) > 0 {
+		} else if len(unreached) > 0 {
 			result.Exclude("The cost of %s of %s, whose resources match no request: %s. Check the requests' API and stage.",
-				wording.Counted(len(unreached), "statement"), s.main.name, strings.Join(names, ", "))
+				wording.Counted(len(unreached), "statement"), s.main.name, s.main.nameStatements(unreached))
 		}
 	}
 }

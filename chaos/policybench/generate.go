@@ -1,6 +1,7 @@
 package policybench
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -8,7 +9,6 @@ import (
 
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/dataplane/policy/diff"
-	"github.com/posternhq/postern/internal/display/wording"
 )
 
 // This file provides the requests and policies that policy bench measures when none are given.
@@ -16,80 +16,69 @@ import (
 // These constants limit the work of generating one benchmark request per policy statement (see reach),
 // which costs a policy comparison of about a millisecond each. maxReached limits the statements that get a
 // request. maxDenies limits the Deny statements that a request avoids from the start, and also those that are
-// added later. reachBudget limits the work of one comparison.
+// added in each of maxAttempts. reachBudget limits the work of one comparison.
 const (
 	maxReached  = 500
 	maxDenies   = 20
+	maxAttempts = 8
 	reachBudget = 5_000_000
 )
 
-// reach generates, for each statement of a policy, a request that the statement applies to. It finds the
-// request by comparing policies with and without the statement. For a long policy, it samples evenly spaced
-// statements. missed counts the statements that no API request can reach. All requests have the
-// values that options fix.
-func reach(f *Policy, options diff.Options) (queries []*policy.Query, missed int, err error) {
-	list, err := f.split()
+// reach generates, for each statement of a policy, a request that the statement decides. For a long policy, it samples evenly
+// spaced statements. All requests have the values that options fix. They get past the compared policies too, where they can.
+func reach(f *Policy, options diff.Options, compared ...*Policy) (queries []*policy.Query, unreached []int, err error) {
+	search, err := newRequestSearch(f, compared, f.withoutAbsentVariables(options))
 	if err != nil {
-		return nil, 0, err
+		return nil, nil, err
 	}
 	whole, err := f.compile()
 	if err != nil {
-		return nil, 0, err
+		return nil, nil, err
 	}
-	denies := f.withEffect(policy.ExplicitDeny)
-	denies = denies[:min(len(denies), maxDenies)]
-	// only returns a request that is decided by a policy consisting of just the given statements.
-	only := func(statements ...int) (*policy.Query, error) {
-		part, err := list.only(statements...)
+	allows, denies := f.withEffect(policy.Allow), f.withEffect(policy.ExplicitDeny)
+	step := max(1, (f.doc.Statements()+maxReached-1)/maxReached)
+	isFirstOf := func(list []int, i int) bool { return len(list) > 0 && list[0] == i }
+	for i := range f.doc.Statements() {
+		if i%step != 0 && !isFirstOf(allows, i) && !isFirstOf(denies, i) {
+			continue
+		}
+		var avoided []int
+		if slices.Contains(allows, i) {
+			avoided = denies[:min(len(denies), maxDenies)]
+		}
+		q, err := search.findUnobstructed(i, avoided)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
-		result, err := diff.Compare(nil, part, options)
-		switch {
-		case err != nil:
-			return nil, err
-		case result.NewlyAllowed != nil:
-			return &result.NewlyAllowed.Request, nil
-		case result.NewlyExplicit != nil && len(statements) == 1:
-			return &result.NewlyExplicit.Request, nil
+		if deny, isDenied := deniedBy(whole, q); q == nil || isDenied && deny != i {
+			unreached = append(unreached, i)
+		} else {
+			queries = append(queries, q)
 		}
-		return nil, nil
-	}
-	step := max(1, (len(list.Statement)+maxReached-1)/maxReached)
-	allows := f.withEffect(policy.Allow)
-	for i := range list.Statement {
-		// The sample always includes an Allow statement.
-		if i%step != 0 && (len(allows) == 0 || i != allows[0]) {
-			continue
-		}
-		var q *policy.Query
-		// Prefer a request that no Deny statement matches.
-		for slices.Contains(allows, i) && len(denies) > 0 {
-			if q, err = only(append([]int{i}, denies...)...); err != nil {
-				return nil, 0, err
-			}
-			deny, denied := deniedBy(whole, q)
-			if !denied || len(denies) == 2*maxDenies {
-				break
-			}
-			denies = append(denies, deny)
-		}
-		if q == nil {
-			if q, err = only(i); err != nil {
-				return nil, 0, err
-			}
-		}
-		if q == nil {
-			missed++
-			continue
-		}
-		addGiven(q, options.Given)
-		queries = append(queries, q)
 	}
 	if len(denies) == 0 && len(queries) > 0 {
 		queries = append(queries, unmatched(whole, queries[0], options)...)
 	}
-	return queries, missed, nil
+	return queries, unreached, nil
+}
+
+// withoutAbsentVariables keeps a search from inventing values that no request has.
+func (f *Policy) withoutAbsentVariables(options diff.Options) diff.Options {
+	absent := map[string]policy.Values{}
+	for i := range f.doc.Statements() {
+		for _, key := range variablesOf(f.doc, i) {
+			if policy.IsAbsentVariable(key, f.kind) {
+				absent[key] = policy.Values{}
+			}
+		}
+	}
+	if len(absent) > 0 {
+		given := *cmp.Or(options.Given, &policy.Query{})
+		maps.Copy(absent, given.Context)
+		given.Context = absent
+		options.Given = &given
+	}
+	return options
 }
 
 // unmatched derives a request that no statement matches from an allowed request, if a simple change suffices.
@@ -150,7 +139,7 @@ func addGiven(q, given *policy.Query) {
 func (c *Config) generateRequests() (all []*policy.Query, err error) {
 	options := c.Binding.searchOptions()
 	for _, f := range c.Policies {
-		queries, missed, err := reach(f, options)
+		queries, unreached, err := reach(f, options, c.Policies...)
 		switch {
 		case err != nil:
 			return nil, fmt.Errorf("%s: make requests: %w", f.name, err)
@@ -158,9 +147,8 @@ func (c *Config) generateRequests() (all []*policy.Query, err error) {
 			return nil, fmt.Errorf("%s: no request with the values of --bind reaches any statement; name requests with --requests", f.name)
 		case len(queries) == 0:
 			return nil, fmt.Errorf("%s: no request to an API reaches any statement; name requests with --requests", f.name)
-		case missed > 0:
-			c.Logf("%s: no request was found that reaches %s", f.name, wording.Counted(missed, "statement"))
 		}
+		f.unreached = unreached
 		all = append(all, queries...)
 	}
 	realism, err := c.newRealism()

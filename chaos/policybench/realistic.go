@@ -51,27 +51,38 @@ func (c *Config) newRealism() (*realism, error) {
 			return nil, err
 		}
 		m.programs = append(m.programs, program)
+		if err := m.watchLastDeny(f); err != nil {
+			return nil, err
+		}
 		for i := range f.doc.Statements() {
-			m.noteStatement(f.doc, i)
+			m.noteStatement(f, i)
 		}
 	}
 	return m, nil
 }
 
-func (m *realism) noteStatement(doc *policy.Document, i int) {
-	statement := doc.View(i)
+// watchLastDeny keeps an edit from running into a later Deny, which the decision of the whole policy would not show.
+func (m *realism) watchLastDeny(f *Policy) error {
+	denies := f.withEffect(policy.ExplicitDeny)
+	list, err := f.split()
+	if err != nil || len(denies) < 2 {
+		return err
+	}
+	slices.Reverse(denies)
+	reversed, err := f.compilePart(list, denies...)
+	m.programs = append(m.programs, reversed)
+	return err
+}
+
+func (m *realism) noteStatement(f *Policy, i int) {
+	statement := f.doc.View(i)
 	m.signed = m.signed || statement.Principal == nil || !statement.Principal.Anyone
-	var patterns [][]policy.Piece
 	for _, condition := range statement.Conditions {
 		m.noteKey(condition.Key)
-		patterns = append(patterns, condition.Patterns()...)
 	}
-	for _, resource := range doc.ResourcePatterns(i) {
-		patterns = append(patterns, resource.Parts...)
-	}
-	for _, piece := range slices.Concat(patterns...) {
-		if piece.Kind == policy.PieceVariable {
-			m.noteKey(piece.Key)
+	for _, key := range variablesOf(f.doc, i) {
+		if !policy.IsAbsentVariable(key, f.kind) {
+			m.noteKey(key)
 		}
 	}
 }

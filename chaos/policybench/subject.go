@@ -52,6 +52,8 @@ type Policy struct {
 	kind policy.Kind
 	// hasShortForm is true for a resource policy with a resource such as execute-api:/*.
 	hasShortForm bool
+	// unreached lists the statements for which no request could be generated.
+	unreached []int
 }
 
 // NewPolicy prepares a valid document for measuring. The name identifies the policy in messages.
@@ -120,6 +122,10 @@ func (f *Policy) compile() (*policy.Program, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", f.name, err)
 	}
+	return f.compileDocument(doc)
+}
+
+func (f *Policy) compileDocument(doc *policy.Document) (*policy.Program, error) {
 	if f.IsIdentity() {
 		return policy.CompileIdentity(doc)
 	}

@@ -35,6 +35,8 @@ const (
 	Misspelling
 	// NeverMatches is a statement, or a value in it, that no request can match.
 	NeverMatches
+	// AbsentVariable is a policy variable that no request has, such as an expression of Terraform.
+	AbsentVariable
 )
 
 // String returns the problem as one line: position, path, message. It is always

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"unicode/utf8"
@@ -563,8 +564,22 @@ func (v *validator) checkVariableNames(path string, e entry) {
 			v.addWarning(path, e.offset, "${%s} never has a value; write ${key} or ${key, 'default'}", t.key.name)
 		case t.key.list && !t.hasDefault:
 			v.addWarning(path, e.offset, "${%s} never has a value: the key is multivalued", t.key.name)
+		case !t.hasDefault && IsAbsentVariable(t.key.name, v.kind):
+			hint := cmp.Or(suggestKey(t.key.name), "; if Terraform or CloudFormation substitutes it, write its value")
+			v.addWarning(path, e.offset, "%q: no request has the variable ${%s}%s", e.text, t.key.name, hint)
+			v.warnings[len(v.warnings)-1].Class = AbsentVariable
 		}
 	}
+}
+
+// IsAbsentVariable reports whether no request that a policy of this kind decides has a value for a policy variable.
+func IsAbsentVariable(name string, kind Kind) bool {
+	if kind == IdentityPolicy || kind == EndpointPolicy {
+		// Other services have keys of their own, but all have the form service:name.
+		return !strings.Contains(name, ":") || strings.Contains(name, "::")
+	}
+	key := newKeyRef(name)
+	return key.absentFromAPICalls()
 }
 
 func (v *validator) checkHasSourceCondition() {

@@ -23,11 +23,12 @@ A policy with errors cannot be saved. Warnings are about statements that are val
 
 Examples:
   postern policy check --kind private policy.json
-  aws apigateway get-rest-api --rest-api-id abcde12345 --query policy --output text | postern policy check --strict -
+  aws apigateway get-rest-api --rest-api-id abcde12345 | postern policy check --strict -
 
 The exit code is 1 if there is an error, or a warning with --strict.
 
-A policy may be quoted or escaped, as the AWS CLI prints it. Positions then refer to the text inside the quotes.`
+A file may be JSON, YAML, or the output of get-rest-api, get-role-policy or get-policy-version. In a quoted policy,
+positions refer to the text inside the quotes.`
 }
 
 var kinds = map[string]policy.Kind{
@@ -90,7 +91,10 @@ func (c *checkCmd) check(name string, text []byte) checkJSON {
 		}
 		answer.OK = answer.OK && (len(problems) == 0 || severity == "warning" && !c.Strict)
 	}
-	doc, err := parsePolicy(text, policy.Parse)
+	doc, implied, err := parsePolicy(name, text, policy.Parse)
+	if answer.Kind == "auto" && implied != "" {
+		answer.Kind = implied
+	}
 	if answer.Kind == "auto" {
 		// Infer only "resource" or "private" as the policy's kind, never "identity". A policy without a
 		// Principal may be a resource policy that lacks the element by mistake.
@@ -102,10 +106,9 @@ func (c *checkCmd) check(name string, text []byte) checkJSON {
 	kind := kinds[answer.Kind]
 	answer.Limit = kind.MaxSize()
 	if err != nil {
-		err = cmp.Or(cli.PolicyFile.Check(name, text), err)
 		var e *policy.Error
 		if !errors.As(err, &e) {
-			e = &policy.Error{Problem: policy.Problem{Message: err.Error()}}
+			e = &policy.Error{Problem: policy.Problem{Message: cmp.Or(errors.Unwrap(err), err).Error()}}
 		}
 		add("error", e.Problem)
 		return answer

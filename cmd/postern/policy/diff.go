@@ -74,6 +74,11 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 		}
 		found.warn(0, found.checker.CheckPartial(options.Given))
 	}
+	namesResource := options.Under != "" || options.Given != nil && options.Given.Resource != ""
+	if api := diff.DeployedAPI(old, changed); api != "" && !namesResource && c.Kind != "endpoint" {
+		cli.Fprintf(g.Stderr, "execute-api:/ is taken to mean %s, as in the other policy; for another API, use --under.\n", api)
+		options.Under = api
+	}
 	result, err := diff.Compare(old, changed, options)
 	if err != nil {
 		return err
@@ -96,9 +101,13 @@ func (c *diffCmd) live(ctx context.Context, g *cli.Globals) error {
 	if c.New != "" || c.Context != "" || c.Under != "" || c.Anonymous {
 		return cli.Usagef("--live compares one policy with that of the stage, on real requests: give only its file")
 	}
-	text, err := readInput(g, c.Old)
+	doc, err := loadDocument(g, c.Old)
 	if err != nil {
 		return err
+	}
+	var text []byte
+	if doc != nil {
+		text = doc.Text()
 	}
 	different, err := tryPolicy(ctx, g, c.Client, c.Live, text)
 	if err == nil && different && c.ExitCode {

@@ -2,7 +2,6 @@ package policy
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -108,9 +107,15 @@ func loadDocument(g *cli.Globals, name string) (*policy.Document, error) {
 	if err != nil || len(bytes.TrimSpace(text)) == 0 {
 		return nil, err
 	}
-	doc, err := parsePolicy(text, policy.ParseGeneral)
+	doc, _, err := parsePolicy(name, text, policy.ParseGeneral)
 	if err != nil {
-		return nil, cmp.Or(cli.PolicyFile.Check(name, text), fmt.Errorf("%s: %w", name, err))
+		return nil, err
+	}
+	_, warnings := doc.Validate(kindFlag{}.of(doc))
+	for _, warning := range warnings {
+		if warning.Class == policy.AbsentVariable {
+			cli.Fprintf(g.Stderr, "warning: %s:%s\n", name, warning)
+		}
 	}
 	return doc, nil
 }

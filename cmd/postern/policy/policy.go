@@ -139,21 +139,6 @@ func once(names ...string) error {
 	return nil
 }
 
-// parsePolicy parses a policy, which may be quoted or escaped as in API Gateway's responses. In that case,
-// error positions refer to the unescaped text. If the text cannot be unescaped, parsePolicy returns the
-// error from parsing the original text.
-func parsePolicy(text []byte, parse func([]byte) (*policy.Document, error)) (*policy.Document, error) {
-	doc, err := parse(text)
-	if err == nil {
-		return doc, nil
-	}
-	plain, unwrapErr := policy.Unwrap(string(text))
-	if unwrapErr != nil || plain == string(bytes.TrimSpace(text)) {
-		return nil, err
-	}
-	return parse([]byte(plain))
-}
-
 // loadQueries reads all requests of a file.
 func loadQueries(g *cli.Globals, name string) ([]*policy.Query, error) {
 	text, err := readInput(g, name)
