@@ -280,8 +280,7 @@ func (s *Server) Run(ctx context.Context) error {
 	defer stopInner()
 	for _, run := range []func(context.Context) error{
 		s.splitter.Run, s.node.Run, s.publisher.Run, s.runBarrierLeadershipLoop, s.monitorLeaderContact,
-		s.runUpkeepLoop, s.runDNSChangePruneLoop, s.runServerExpiryLoop, s.objects.Run, s.runStacks, s.runSealingLoop, s.runWarningLogLoop,
-		s.runOutageExpiryLoop, s.runPlaceExpiryLoop, s.runDrainingExpiryLoop, s.runLastKnownLoop, s.runDNSClockLoop,
+		s.runUpkeep, s.objects.Run, s.runStacks, s.runSealingLoop, s.runWarningLogLoop, s.runLastKnownLoop,
 	} {
 		g.Go(func() error { return run(inner) })
 	}
