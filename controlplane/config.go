@@ -85,7 +85,7 @@ type Config struct {
 	// implement.
 	OtherServices forward.Targets
 	// FailFast and ObserveCall are passed to forward.Config and awshttp.Config. FailFast also sets
-	// cloudformation.Config.Continues.
+	// cloudformation.Config.Continues and service.Config.IsTemporary.
 	FailFast    bool
 	ObserveCall func(awshttp.Call)
 	// ObserveOperation, if set, gets the messages of each AWS operation that the node serves, including those of stacks.

@@ -173,6 +173,7 @@ func New(cfg Config) (*Server, error) {
 		Logger:       cfg.Logger,
 		Keyring:      keyring,
 		Guarded:      cfg.Auth == AuthSigV4,
+		IsTemporary:  cfg.FailFast,
 		TestInvoker:  s.invoker,
 		CheckService: s.relay.Check,
 		FaultHit:     cfg.Faults.HitRecorded,

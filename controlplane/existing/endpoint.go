@@ -10,6 +10,7 @@ import (
 	"github.com/posternhq/postern/internal/aws/placeholder"
 	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/pattern"
+	"github.com/posternhq/postern/internal/vpc/topology"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -92,6 +93,10 @@ func (d *endpoint) createAvailable(l *loader, it *item) error {
 		return err
 	}
 	return l.finish(it, it.id, d.Tags, func(r *statev1.Record) {
+		if id := topology.APINamedBy(string(d.PolicyDocument)); id != "" {
+			e := r.GetVpcEndpoint().GetEndpoint()
+			e.Tags = append(e.Tags, incomplete("the endpoint's policy names APIs by their IDs on AWS, such as "+id+", which differ here")...)
+		}
 		for _, entry := range d.DnsEntries {
 			if suffixInName().MatchString(entry.DnsName) && entry.HostedZoneId != "" {
 				// See dnschange.StatedEndpointZone.

@@ -62,6 +62,8 @@ type Config struct {
 	CheckService func(name string) error
 	// FaultHit, if set, is called for each DNS change or network interface that an injected fault affects.
 	FaultHit func(*statev1.DnsFault)
+	// IsTemporary is set in the cluster to which `postern check` deploys.
+	IsTemporary bool
 	// Existing is nil for all services that serve clients.
 	Existing *Existing
 
@@ -149,3 +151,8 @@ func DerivedID(prefix string, of ...string) string { return ec2kind.DerivedID(pr
 
 // FormatTimestamp formats a time as EC2 and Route 53 do.
 func FormatTimestamp(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }
+
+// UsesStandIns reports whether a deployment continues past the things that only a real account has.
+func (c Config) UsesStandIns(v *state.View) bool {
+	return c.IsTemporary && v.Settings().GetSkipUnknown()
+}

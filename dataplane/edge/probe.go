@@ -91,7 +91,11 @@ func (e *Edge) Probe(m *edgev1.Probe) (*edgev1.ProbeResult, error) {
 	}
 	v := e.dryRun(q, r, result)
 	if v == allowed {
-		result.Decision = newDenial("", q, r, v).summary(e.cfg.ID)
+		record := newDenial("", q, r, v)
+		result.Decision = record.summary(e.cfg.ID)
+		if m.GetExplainsAllowed() {
+			result.Decision = record.explain(e.cfg.ID)
+		}
 	} else {
 		result.Decision = newDenial("", q, r, v).explain(e.cfg.ID)
 		q.refused = v

@@ -9,6 +9,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/api/awshttp"
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/internal/aws/resourcetype"
 	"github.com/posternhq/postern/internal/pattern"
 	"github.com/posternhq/postern/internal/projectcheck"
 	"github.com/posternhq/postern/internal/sandbox"
@@ -159,9 +160,6 @@ func mattersAfterSuccess(call awshttp.Call) bool {
 	return createsStack && call.Err.Kind != apierr.KindExists
 }
 
-// pathServices lists the services whose resources can lie on the path of a request, and CloudFormation.
-var pathServices = []string{"apigateway", "cloudformation", "ec2", "elasticloadbalancing", "route53", "route53resolver"}
-
 func (d *Deployment) ofCalls(calls []awshttp.Call) (all []projectcheck.Omission) {
 	// An emulator is of no use if the command would still fail at another call.
 	emulatorHelps := !slices.ContainsFunc(calls, func(call awshttp.Call) bool {
@@ -189,7 +187,7 @@ func (d *Deployment) ofCalls(calls []awshttp.Call) (all []projectcheck.Omission)
 			o.Fix = "Correct the call, unless the command expects this error."
 		}
 		// Terraform's list of missing resources is more exact than the service.
-		if len(d.FailedApplies) == 0 && createsOrChanges(call) && slices.Contains(pathServices, call.Service) {
+		if len(d.FailedApplies) == 0 && createsOrChanges(call) && resourcetype.IsPathService(call.Service) {
 			o.Effect = projectcheck.Interrupts
 			if isUnsupported(call) {
 				o.Effect = projectcheck.MayMatter

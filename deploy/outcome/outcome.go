@@ -11,10 +11,12 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/api/awshttp"
+	"github.com/posternhq/postern/controlplane/service/apigateway"
 	"github.com/posternhq/postern/controlplane/state"
-	"github.com/posternhq/postern/internal/pattern"
+	"github.com/posternhq/postern/internal/aws/resourcetype"
 	"github.com/posternhq/postern/internal/projectcheck"
 	"github.com/posternhq/postern/internal/sandbox"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
 // Deployment holds the evidence about a command that has exited.
@@ -38,7 +40,7 @@ func (d *Deployment) Omissions() []projectcheck.Omission {
 	ofStacks := all.ofFailures()
 	calls := d.failedCalls(len(ofStacks) > 0)
 	return slices.Concat(d.ofCalls(calls), ofStacks, all.ofAbandoning(), d.ofSkipping(all),
-		d.ofStandIns(), d.ofTerraform(calls), d.ofCommand())
+		d.ofStandIns(), d.ofLoggingRole(), d.ofTerraform(calls), d.ofCommand())
 }
 
 const (
@@ -75,14 +77,19 @@ func (d *Deployment) ofCommand() []projectcheck.Omission {
 	}}
 }
 
-// pathTypes lists the beginnings of Terraform's resource types that can lie on the path of a request.
-var pathTypes = strings.Fields(`
-	aws_acm_ aws_alb aws_api_gateway_ aws_apigatewayv2_api_mapping aws_default_ aws_ec2_managed_prefix_list
-	aws_ec2_transit_gateway aws_internet_gateway aws_lb aws_main_route aws_nat_gateway aws_network_acl aws_ram_ aws_route
-	aws_security_group aws_subnet aws_vpc awscc_apigateway_ awscc_ec2_`)
-
-// callerType matches the types of callers, backends and permissions, which often have no relation to an API.
-var callerType = pattern.Lazy(`^aws(cc)?_(lambda_(function|alias|permission)$|iam_|instance$|network_interface|wafv2_)`)
+// ofLoggingRole reports that a stage relies on a setting which most accounts get once, outside of any project.
+func (d *Deployment) ofLoggingRole() []projectcheck.Omission {
+	for stage := range d.View.All(statev1.Type_TYPE_STAGE) {
+		if apigateway.LacksLoggingRole(d.View, stage) {
+			return []projectcheck.Omission{{
+				Subject:     "AWS::ApiGateway::Account",
+				Cause:       "A stage writes logs, so AWS deploys it only if the account already has a CloudWatch Logs role.",
+				IsBystander: true,
+			}}
+		}
+	}
+	return nil
+}
 
 func (d *Deployment) ofTerraform(calls []awshttp.Call) (all []projectcheck.Omission) {
 	for _, apply := range d.FailedApplies {
@@ -117,10 +124,10 @@ func (d *Deployment) ofTerraform(calls []awshttp.Call) (all []projectcheck.Omiss
 }
 
 func effectOfTerraformType(kind string) projectcheck.Effect {
-	switch {
-	case slices.ContainsFunc(pathTypes, func(prefix string) bool { return strings.HasPrefix(kind, prefix) }):
+	switch traits := resourcetype.Of(kind); {
+	case traits.Has(resourcetype.OnPath):
 		return projectcheck.Interrupts
-	case callerType().MatchString(kind):
+	case traits.Has(resourcetype.Party | resourcetype.Filters):
 		return projectcheck.MayMatter
 	}
 	return projectcheck.Unrelated

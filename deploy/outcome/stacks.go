@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/aws/resourcetype"
 	"github.com/posternhq/postern/internal/aws/stackreason"
 	"github.com/posternhq/postern/internal/display/progress"
 	"github.com/posternhq/postern/internal/pattern"
@@ -121,23 +122,14 @@ func (s *stack) failures() []*cfnv1.StackEvent {
 	return ofStack
 }
 
-// pathResource matches the resource types that can lie on the path of a request, and nested stacks.
-var pathResource = pattern.Lazy(`AWS::(ApiGateway::|EC2::|ElasticLoadBalancingV2::|Route53|Serverless::|CloudFormation::Stack)`)
+var typeName = pattern.Lazy(`AWS::\w+::\w+`)
 
-// offPathTypes lists parts of the types among those of pathResource that no request passes.
-var offPathTypes = strings.Fields(`
-	ApiGateway::Documentation Route53::DNSSEC Route53::KeySigningKey Route53RecoveryReadiness QueryLogging
-	Serverless::StateMachine Serverless::SimpleTable Serverless::HttpApi Serverless::GraphQLApi
-	EC2::Capacity EC2::FlowLog EC2::Host EC2::KeyPair EC2::LaunchTemplate EC2::NetworkInsights EC2::NetworkPerformance
-	EC2::PlacementGroup EC2::Snapshot EC2::TrafficMirror EC2::Volume EC2::VPCEndpointConnectionNotification`)
+func isPartOfPath(kind string) bool { return resourcetype.Of(kind).Has(resourcetype.OnPath) }
 
-func isPartOfPath(kind string) bool {
-	isOffPath := slices.ContainsFunc(offPathTypes, func(part string) bool { return strings.Contains(kind, part) })
-	return pathResource().MatchString(kind) && !isOffPath
+// isNeeded reports whether the callers of an API are unknown without a resource of the type, whatever it refers to.
+func isNeeded(kind string) bool {
+	return resourcetype.Of(kind).Has(resourcetype.OnPath | resourcetype.Runs)
 }
-
-// backendResource matches the types without which a backend can look broken.
-var backendResource = pattern.Lazy(`^AWS::(IAM::|ApiGatewayV2::|S3::Bucket|Lambda::(Function|Alias|Version|Permission)$)`)
 
 func isCustom(kind string) bool {
 	return strings.HasPrefix(kind, "Custom::") || kind == "AWS::CloudFormation::CustomResource"
@@ -147,8 +139,9 @@ func isCustom(kind string) bool {
 func (s *stack) effectOfFailure() projectcheck.Effect {
 	version := cmp.Or(s.GetNext(), s.GetCurrent())
 	template := cmp.Or(version.GetProcessed(), version.GetTemplate())
+	hasPath := slices.ContainsFunc(typeName().FindAllString(template, -1), isPartOfPath)
 	// After the rollback of an update, the stack no longer has the template that failed.
-	if template == "" || strings.HasPrefix(s.GetStack().GetStackStatus(), "UPDATE") || pathResource().MatchString(template) {
+	if template == "" || strings.HasPrefix(s.GetStack().GetStackStatus(), "UPDATE") || hasPath {
 		return projectcheck.Interrupts
 	}
 	return projectcheck.MayMatter
@@ -223,7 +216,7 @@ func describeAbandoned(subject, kind, failure string) projectcheck.Omission {
 		o.Effect = projectcheck.MayMatter
 	case kind == "AWS::CloudFormation::WaitCondition":
 		why = "failed"
-	case isPartOfPath(kind) || backendResource().MatchString(kind):
+	case resourcetype.Of(kind).Has(resourcetype.OnPath | resourcetype.Party):
 		o.Fix = "Pass a real value for the check, for example as a parameter. If the error has another cause, correct the template."
 		o.Effect = projectcheck.Interrupts
 	}
@@ -268,7 +261,7 @@ func (s *stack) asksToSkip() bool {
 // skip is a resource type, or a property of one, that stacks have left out for one reason.
 type skip struct{ kind, property, why string }
 
-func (k skip) isBystander() bool { return k.property == "" && !isPartOfPath(k.kind) }
+func (k skip) isBystander() bool { return k.property == "" && !isNeeded(k.kind) }
 
 // ofSkipping returns one omission for each type and each property that stacks have left out. If the user has asked for
 // skipping, it returns only the bystanders.

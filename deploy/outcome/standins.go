@@ -9,19 +9,11 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/posternhq/postern/internal/aws/resourcetype"
 	"github.com/posternhq/postern/internal/pattern"
 	"github.com/posternhq/postern/internal/projectcheck"
 	"github.com/posternhq/postern/internal/sandbox"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
-)
-
-var (
-	// pointerType matches the parts of a path that lead nowhere else if their target is a stand-in.
-	pointerType = pattern.Lazy(`^aws_(route53_record|a?lb_target_group_attachment|apigatewayv2_api_mapping|acm_certificate_validation)$`)
-	// groupType matches security groups and their rules, which matter only where a request meets the group.
-	groupType = pattern.Lazy(`^aws_(vpc_)?security_group(_(ingress_|egress_)?rule)?$`)
-	// accessoryType matches the types that are named like parts of a path, but that no request passes.
-	accessoryType = pattern.Lazy(`query_log|dnssec|key_signing|documentation|notification|_ipam|^aws_route53domains_`)
 )
 
 // ofStandIns returns one omission for each address that has stand-ins, or whose made-up arguments could decide a request.
@@ -51,10 +43,9 @@ func describeStandIn(instances []sandbox.StandIn) projectcheck.Omission {
 		}
 	}
 	effect := effectOfTerraformType(s.Type)
-	isOfPath := effect == projectcheck.Interrupts && !accessoryType().MatchString(s.Type) ||
-		s.Type == "aws_lambda_function" || s.Type == "aws_instance"
+	traits := resourcetype.Of(s.Type)
 	// A missing function or permission explains a defect, whereas a missing firewall cannot.
-	if effect == projectcheck.MayMatter && !strings.HasPrefix(s.Type, "aws_waf") {
+	if traits.Has(resourcetype.Party) {
 		effect = projectcheck.Interrupts
 	}
 	return projectcheck.Omission{
@@ -62,7 +53,7 @@ func describeStandIn(instances []sandbox.StandIn) projectcheck.Omission {
 		Cause:       fmt.Sprintf("%s has a stand-in: %s.", s.Address, asClause(strings.Join(s.Errors, " "))),
 		Fix:         acceptIfUnrelated,
 		Effect:      effect,
-		IsBystander: !isOfPath || groupType().MatchString(s.Type) || !s.IsUnsupported && pointerType().MatchString(s.Type),
+		IsBystander: !isNeeded(s.Type) || traits.Has(resourcetype.Group) || !s.IsUnsupported && traits.Has(resourcetype.Points),
 		StandIn:     &adminv1.StandIn{Subject: s.Address, Type: s.Type, Arguments: "[" + strings.Join(arguments, ",") + "]"},
 	}
 }
@@ -72,7 +63,7 @@ func referencesOf(s sandbox.StandIn) string {
 	var rule struct {
 		Group string `json:"security_group_id"`
 	}
-	if groupType().MatchString(s.Type) && json.Unmarshal([]byte(s.Arguments), &rule) == nil {
+	if resourcetype.Of(s.Type).Has(resourcetype.Group) && json.Unmarshal([]byte(s.Arguments), &rule) == nil {
 		return strconv.Quote(cmp.Or(rule.Group, s.ID))
 	}
 	return s.Arguments
@@ -86,8 +77,6 @@ var (
 		endpoint_configuration vpc_config subnet_id vpc_security_group_ids principal source_arn permissions_boundary`)
 	// inertArgument matches the arguments of network resources that decide nothing.
 	inertArgument = pattern.Lazy(`^(tags|description|comment|access_logs|connection_logs|private_key|certificate_.*)$`)
-	// locatableType matches the types whose attributes show the cluster whether they are on the way to an API.
-	locatableType = pattern.Lazy(`^aws_(api_gateway_|iam_|a?lb|route|vpc_endpoint)|security_group|network_acl|prefix_list`)
 )
 
 // couldDecide reports whether a made-up value could change who can call an API.
@@ -95,7 +84,7 @@ func couldDecide(r sandbox.Dependent, in sandbox.Input) bool {
 	effect := effectOfTerraformType(r.Type)
 	isOfAPI := strings.HasPrefix(r.Type, "aws_api_gateway_")
 	switch {
-	case effect == projectcheck.Unrelated:
+	case effect == projectcheck.Unrelated, effect == projectcheck.MayMatter && resourcetype.Of(r.Type).Has(resourcetype.Passive):
 		return false
 	case isOfAPI && in.Argument == "policy":
 		return true
@@ -115,7 +104,7 @@ var peerAttributes = []string{"vpc_id", "ingress", "egress", "source_security_gr
 func describeDependent(r sandbox.Dependent, in sandbox.Input) projectcheck.Omission {
 	var instances []map[string]any
 	for _, attributes := range r.Instances {
-		if strings.Contains(r.Type, "security_group") {
+		if resourcetype.Of(r.Type).Has(resourcetype.Group) {
 			attributes = maps.Clone(attributes)
 			maps.DeleteFunc(attributes, func(name string, _ any) bool { return slices.Contains(peerAttributes, name) })
 		}
@@ -128,7 +117,7 @@ func describeDependent(r sandbox.Dependent, in sandbox.Input) projectcheck.Omiss
 		Cause:       fmt.Sprintf("%s.%s depends on %s.%s, which is made up.", r.Address, in.Argument, in.StandIn, in.Attribute),
 		Fix:         "Pass the real value in a variable. " + acceptIfUnrelated,
 		Effect:      projectcheck.Interrupts,
-		IsBystander: len(instances) > 0 && locatableType().MatchString(r.Type),
+		IsBystander: len(instances) > 0 && resourcetype.Of(r.Type).Has(resourcetype.Locatable),
 		StandIn:     &adminv1.StandIn{Subject: r.Address, Type: r.Type, Arguments: string(arguments)},
 	}
 }

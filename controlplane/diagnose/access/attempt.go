@@ -186,3 +186,8 @@ func (a *Attempt) Along(p *Path) *Attempt {
 func (p *Path) LacksProgram() bool {
 	return slices.ContainsFunc(p.GetHops(), func(h *adminv1.Hop) bool { return h.GetReason() == hopv1.Reason_REASON_NO_PROGRAM })
 }
+
+// LacksService reports whether the backend is an AWS service that this cluster does not have, and so could not be checked.
+func (a *Attempt) LacksService() bool {
+	return a.Path.Reason.GetReason() == hopv1.Reason_REASON_NO_SERVICE
+}

@@ -1,12 +1,12 @@
 package access
 
 import (
-	"slices"
 	"strings"
 	"unicode"
 
 	"github.com/posternhq/postern/controlplane/model/balancing"
 	"github.com/posternhq/postern/controlplane/model/leniency"
+	"github.com/posternhq/postern/internal/aws/resourcetype"
 	"github.com/posternhq/postern/internal/aws/stackreason"
 	"github.com/posternhq/postern/internal/pattern"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -25,42 +25,15 @@ type StandIn struct {
 	MayBringCallers bool
 }
 
-// These lists hold parts of the types of CloudFormation and Terraform, in lower case and without separators.
-var (
-	// passiveServices only watch, describe or store what they refer to. So do data sources, and the types with passiveWords.
-	passiveServices = strings.Fields(`acm appconfig applicationinsights applicationsignals budgets cdk certificatemanager
-		cloudtrail cloudwatch cognito config dynamodb internetmonitor kms logs resourcegroups rum s3 secretsmanager ses shield
-		ssm synthetics xray`)
-	passiveWords = strings.Fields("documentation flowlog logging networkinsights querylog")
-	carrierWords = strings.Fields(`awsdx awsiam directconnect firewall networkacl networkmanager peering prefixlist route
-		securitygroup transitgateway verifiedaccess vpcendpoint vpclattice vpn`)
-	entranceWords = strings.Fields(`apigatewayv2 cloudfront globalaccelerator networkmanager verifiedaccess vpcendpointservice
-		vpclattice vpn`)
-)
-
-func containsAnyWord(kind string, words []string) bool {
-	return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(kind, word) })
-}
-
-func isPassive(kind string) bool {
-	// Terraform names the types of EventBridge, which can call an API, after CloudWatch.
-	if strings.HasPrefix(kind, "awscloudwatchevent") {
-		return false
-	}
-	return strings.HasPrefix(kind, "data") || containsAnyWord(kind, passiveWords) ||
-		slices.ContainsFunc(passiveServices, func(service string) bool { return strings.HasPrefix(kind, "aws"+service) })
-}
-
 func (s *Survey) readStandIns(ofRequest []*adminv1.StandIn) (all []StandIn) {
 	add := func(subject, name, kind, arguments string) {
-		kind = strings.NewReplacer("::", "", "_", "").Replace(strings.ToLower(kind))
-		if !isPassive(kind) {
+		if traits := resourcetype.Of(kind); !traits.Has(resourcetype.Passive) {
 			all = append(all, StandIn{
 				Subject:         subject,
 				Name:            name,
 				words:           wordsOf(arguments),
-				carriesTraffic:  containsAnyWord(kind, carrierWords),
-				MayBringCallers: containsAnyWord(kind, entranceWords),
+				carriesTraffic:  traits.Has(resourcetype.Carries),
+				MayBringCallers: traits.Has(resourcetype.BringsCallers),
 			})
 		}
 	}

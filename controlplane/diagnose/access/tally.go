@@ -100,6 +100,8 @@ func (t *tally) summaryOfAttempts() summary {
 		return summary{PartlyChecked, "allowed, but " + t.unchecked.String() + " was not checked", t.unchecked}
 	case t.passed != nil && t.omission != "":
 		return summary{PartlyChecked, "allowed so far, but " + t.omission, t.passed}
+	case t.passed != nil && t.passed.LacksService():
+		return summary{BackendUnchecked, t.passed.StoppedAt(), t.passed}
 	case t.passed != nil:
 		return summary{t.passed.Path.Verdict, t.passed.StoppedAt(), t.passed}
 	case t.unchecked != nil:

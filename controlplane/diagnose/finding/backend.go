@@ -9,13 +9,12 @@ import (
 	"github.com/posternhq/postern/controlplane/diagnose/internal/distinct"
 	"github.com/posternhq/postern/internal/display/progress"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
-	hopv1 "github.com/posternhq/postern/proto/postern/hop/v1"
 )
 
 func unreachableBackends(r *review) (found []problem) {
 	for _, f := range r.backendFailures() {
 		switch {
-		case lacksService(f.example):
+		case f.example.LacksService():
 		case f.example.Verdict == access.Partial:
 			found = append(found, r.stopOf(f.example, f.backend()+" is reached only by some connections."))
 		default:
@@ -27,15 +26,11 @@ func unreachableBackends(r *review) (found []problem) {
 
 func missingServices(r *review) (found []problem) {
 	for _, f := range r.backendFailures() {
-		if lacksService(f.example) {
+		if f.example.LacksService() {
 			found = append(found, r.stopOf(f.example, f.backend()+" was not checked."))
 		}
 	}
 	return found
-}
-
-func lacksService(a *access.Attempt) bool {
-	return a.Path.Reason.GetReason() == hopv1.Reason_REASON_NO_SERVICE
 }
 
 // backendFailure is one cause for which backends fail, with the methods that it affects.
@@ -55,7 +50,7 @@ func (r *review) backendFailures() (failures []*backendFailure) {
 			continue
 		}
 		failed := a.Along(a.Paths[i])
-		cause := fmt.Sprint(failed.DescribeStop(), lacksService(failed))
+		cause := fmt.Sprint(failed.DescribeStop(), failed.LacksService())
 		if byCause[cause] == nil {
 			byCause[cause] = &backendFailure{example: failed}
 			failures = append(failures, byCause[cause])

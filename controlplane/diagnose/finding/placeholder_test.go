@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/posternhq/postern/internal/aws/placeholder"
+	"github.com/posternhq/postern/internal/evidence"
 	"github.com/posternhq/postern/internal/projectcheck"
 )
 
@@ -68,4 +69,28 @@ func TestMadeUpValueDecidesNothing(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestKnownStatementsDecideBesideMadeUpValues(t *testing.T) {
+	const wrongEndpoint = "{aws:SourceVpce: !Ref SubnetA}"
+	secret := withDeny("{StringNotEquals: {aws:Referer: " + placeholder.Secret + "}}")
+	c := startCluster(t, 1)
+	for name, e := range map[string]edit{
+		"a known Deny": slices.Concat(secret, withDeny("{StringNotEquals: "+wrongEndpoint+"}")),
+		"no Allow":     slices.Concat(secret, edit{onlyOwnEndpoint, "{StringEquals: " + wrongEndpoint + "}"}),
+	} {
+		t.Run(name, func(t *testing.T) {
+			report := c.check(t, e)
+			report.Accept([]string{"not-judged"})
+			if report.Result().Status() == evidence.Observed {
+				t.Errorf("a closed stage passes, with the findings %+v", report.Findings)
+			}
+		})
+	}
+	t.Run("a Deny that cannot apply", func(t *testing.T) {
+		report := c.check(t, withDeny("{StringEquals: {aws:Referer: "+placeholder.Secret+"}, Bool: {aws:SecureTransport: false}}"))
+		if report.Result().Status() != evidence.Observed {
+			t.Errorf("got the findings %+v, want a pass", report.Findings)
+		}
+	})
 }

@@ -158,6 +158,17 @@ func (r *dryRun) choice() string {
 	return choice
 }
 
+// askAgain returns the answer of a dry run's edge to another probe, or nil.
+func (t *trace) askAgain(run *dryRun, probe *edgev1.Probe) (*edgev1.ProbeResult, error) {
+	results, err := t.askEdges(probe)
+	for _, r := range results {
+		if r.GetDecision().GetEdge() == run.edges[0] {
+			return r, nil
+		}
+	}
+	return nil, err
+}
+
 // askEdges returns the answers of all edges to a probe. It notes in the response each edge that does not answer, and
 // each edge that still lacks the trace's version after a short wait. The rest of the trace, such as its security
 // groups, may not hold for those edges.

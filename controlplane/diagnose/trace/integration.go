@@ -78,15 +78,9 @@ func (t *trace) mapStatus(p *adminv1.ConnectionPath, run *dryRun, failure edgev1
 	default:
 		probe.BackendFailure = failure
 	}
-	results, err := t.askEdges(probe)
+	result, err := t.askAgain(run, probe)
 	if err != nil {
 		return err
-	}
-	var result *edgev1.ProbeResult
-	for _, r := range results {
-		if r.GetDecision().GetEdge() == run.edges[0] {
-			result = r
-		}
 	}
 	p.Status = result.GetStatus()
 	mapped := fmt.Sprintf("the integration turns the backend's status %d into %d", fromBackend, p.GetStatus())

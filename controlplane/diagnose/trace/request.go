@@ -101,12 +101,15 @@ func (t *trace) followDryRun(p *adminv1.ConnectionPath, run *dryRun) error {
 	p.Status = run.result.GetStatus()
 	addTransportDoubts(p, run.probe.GetHeaders())
 	t.addDoubtAboutSource(p, run)
-	unknownPolicy := t.unknownPolicy(run)
+	unknownPolicy, certainRefusal, err := t.judgeUnknownValues(run)
+	if err != nil {
+		return err
+	}
 	for _, step := range run.result.GetSteps() {
 		hop := t.hopOfStep(step, run)
 		stops := step.GetOutcome() == edgev1.StepOutcome_STEP_OUTCOME_STOPS
-		if unknownPolicy != "" && (hop.Kind == hopkind.Policies || hop.Kind == hopkind.Authorizer || stops && hop.Kind == hopkind.Caller) {
-			addHops(p, unknownHop(hopkind.Policies, unknownPolicy))
+		if unknownPolicy != nil && (hop.Kind == hopkind.Policies || hop.Kind == hopkind.Authorizer || stops && hop.Kind == hopkind.Caller) {
+			addHops(p, *unknownPolicy)
 			// Whether credentials would help depends on the unknown value too.
 			if stops || hop.Kind == hopkind.Authorizer {
 				p.Status = 0
@@ -125,7 +128,7 @@ func (t *trace) followDryRun(p *adminv1.ConnectionPath, run *dryRun) error {
 			hop.Passes = true
 			addHops(p, hop)
 		case edgev1.StepOutcome_STEP_OUTCOME_STOPS:
-			t.addRefusal(p, hop, run)
+			t.addRefusal(p, hop, run, certainRefusal...)
 			return nil
 		default:
 			addUncheckedHop(p, hop)
@@ -255,7 +258,7 @@ func (t *trace) handshake(probe *edgev1.Probe, result *edgev1.ProbeResult) reach
 }
 
 // addRefusal adds the hop that refuses the request.
-func (t *trace) addRefusal(p *adminv1.ConnectionPath, hop reach.Hop, run *dryRun) {
+func (t *trace) addRefusal(p *adminv1.ConnectionPath, hop reach.Hop, run *dryRun, notes ...string) {
 	if kind, advice := t.openStep(run); advice != "" {
 		addUnchecked(p, kind, "", advice)
 		p.Status = 0
@@ -283,7 +286,7 @@ func (t *trace) addRefusal(p *adminv1.ConnectionPath, hop reach.Hop, run *dryRun
 	case len(advice) == 0 && d.GetAdvice() != "":
 		advice = []string{d.GetAdvice()}
 	}
-	addHops(p, withSentences(hop, advice))
+	addHops(p, withSentences(hop, slices.Concat(notes, advice)))
 }
 
 func refusalDetail(result *edgev1.ProbeResult) string {

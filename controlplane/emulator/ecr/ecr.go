@@ -100,6 +100,23 @@ func (s *server) DescribeRepositories(
 	return answer, nil
 }
 
+// DescribeImages makes up the images that CDK asks for, so that CDK neither builds nor pushes them.
+func (s *server) DescribeImages(ctx context.Context, req *ecrv1.DescribeImagesRequest) (*ecrv1.DescribeImagesResponse, error) {
+	v, err := service.ReadView(ctx, s.cfg)
+	if err != nil {
+		return nil, err
+	}
+	if !s.cfg.UsesStandIns(v) || !strings.HasPrefix(req.GetRepositoryName(), "cdk-") {
+		return nil, apierr.Unsupported("Postern does not implement DescribeImages, because its repositories hold no images")
+	}
+	answer := &ecrv1.DescribeImagesResponse{}
+	for _, id := range req.GetImageIds() {
+		image := &ecrv1.ImageDetail{RepositoryName: req.RepositoryName, ImageTags: []string{id.GetImageTag()}}
+		answer.ImageDetails = append(answer.ImageDetails, image)
+	}
+	return answer, nil
+}
+
 func (s *server) DeleteRepository(ctx context.Context, req *ecrv1.DeleteRepositoryRequest) (*ecrv1.DeleteRepositoryResponse, error) {
 	return service.Change(ctx, s.cfg, req, service.WithRecord(find, req.GetRepositoryName(), func(
 		_ *state.View, _ service.Caller, r *statev1.Record,

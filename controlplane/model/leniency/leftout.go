@@ -7,12 +7,9 @@ import (
 
 	"github.com/posternhq/postern/controlplane/model/mark"
 	"github.com/posternhq/postern/controlplane/state"
-	"github.com/posternhq/postern/internal/pattern"
+	"github.com/posternhq/postern/internal/aws/resourcetype"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
-
-// filterType matches the resource types that can block requests or lookups on AWS.
-var filterType = pattern.Lazy(`^AWS::(WAFv2|WAFRegional|NetworkFirewall)::|^AWS::Route53Resolver::Firewall`)
 
 // doubtsOfLeftOutFilters returns a doubt for each web ACL or firewall that a stack has left out, and that refers to a record.
 func doubtsOfLeftOutFilters(v *state.View, r *statev1.Record) (doubts []Doubt) {
@@ -30,10 +27,10 @@ func doubtsOfLeftOutFilters(v *state.View, r *statev1.Record) (doubts []Doubt) {
 	}
 	for record := range v.List(statev1.Type_TYPE_STACK_RESOURCE, k.GetAccount(), k.GetRegion(), "") {
 		filter := record.GetStackResource()
-		if filter.GetStatus() == "DELETE_COMPLETE" || !filterType().MatchString(filter.GetType()) {
+		if filter.GetStatus() == "DELETE_COMPLETE" {
 			continue
 		}
-		if strings.Contains(filter.GetState().GetProperties(), reference) {
+		if strings.Contains(filter.GetState().GetProperties(), reference) && IsFilter(filter.GetType()) {
 			text := fmt.Sprintf("On AWS, %s (%s) can block requests at the %s, but Postern does not simulate it.",
 				filter.GetLogicalId(), filter.GetType(), describeKey(state.KeyOf(k)))
 			doubts = append(doubts, Doubt{Name: string(mark.LeftOut), Text: text, IsGap: true})
@@ -54,7 +51,7 @@ func IsLeftOut(r *statev1.StackResource) bool {
 }
 
 // IsFilter reports whether a resource type of stacks has the doubt left-out wherever it can block requests.
-func IsFilter(kind string) bool { return filterType().MatchString(kind) }
+func IsFilter(kind string) bool { return resourcetype.Of(kind).Has(resourcetype.Filters) }
 
 type inventedIDsKey struct{}
 

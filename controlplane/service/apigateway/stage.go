@@ -11,6 +11,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/service"
+	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/pattern"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -244,7 +245,7 @@ func (s *server) UpdateStage(ctx context.Context, req *apigatewayv1.UpdateStageR
 		if err := checkAccessLog(before.GetAccessLogSettings(), after.GetAccessLogSettings()); err != nil {
 			return nil, err
 		}
-		if err := checkLogging(a, before, after); err != nil {
+		if err := checkLogging(a, before, after); err != nil && !s.cfg.UsesStandIns(a.view) {
 			return nil, err
 		}
 		after.LastUpdatedDate = epoch(s.cfg.Now())
@@ -301,6 +302,12 @@ func checkLogging(a *restAPI, before, after *apigatewayv1.Stage) error {
 		}
 	}
 	return nil
+}
+
+// LacksLoggingRole reports whether a stage writes logs although its account has no role for that.
+func LacksLoggingRole(v *state.View, stage *statev1.Record) bool {
+	account, _ := accountOf(v, service.Caller{Account: stage.GetKey().GetAccount(), Region: stage.GetKey().GetRegion()})
+	return account.GetCloudwatchRoleArn() == "" && len(logsOf(stage.GetStage())) > 0
 }
 
 // logsOf lists the logs that a stage writes to CloudWatch. The list contains "access" if access logs are

@@ -20,8 +20,8 @@ import (
 
 const (
 	maxTags     = 50
-	maxTagKey   = 127
-	maxTagValue = 255
+	maxTagKey   = 128
+	maxTagValue = 256
 )
 
 // newTags returns the tags for a new resource from the request's TagSpecifications. Each specification must

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/internal/pattern"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	hopv1 "github.com/posternhq/postern/proto/postern/hop/v1"
 )
@@ -17,7 +18,7 @@ import (
 
 const notLoaded = ", which is not loaded"
 
-// IncompleteTag marks a network ACL or a route table whose real content is not fully known, and the rule that stands for
+// IncompleteTag marks a network ACL, a route table or an endpoint whose real content is not fully known, and the rule that stands for
 // the unknown rules of a security group. Its value is the reason. No request can set a tag with this prefix.
 const IncompleteTag = "aws:postern:incomplete"
 
@@ -29,6 +30,16 @@ func Incompleteness(tags []*ec2v1.Tag) []*ec2v1.Tag {
 		}
 	}
 	return nil
+}
+
+var apiInARN = pattern.Lazy(`:execute-api:[^:"]*:[^:"]*:([a-z0-9]+)`)
+
+// APINamedBy returns the ID of the first API that a policy, or a value in it, names. It returns "" if there is none.
+func APINamedBy(text string) string {
+	if match := apiInARN().FindStringSubmatch(text); match != nil {
+		return match[1]
+	}
+	return ""
 }
 
 // whyIncomplete returns the value of the IncompleteTag, or "".

@@ -614,6 +614,238 @@ func (x *DescribeRepositoriesResponse) GetNextToken() string {
 	return ""
 }
 
+type ImageIdentifier struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ImageDigest   *string                `protobuf:"bytes,1,opt,name=image_digest,json=imageDigest,proto3,oneof" json:"image_digest,omitempty"`
+	ImageTag      *string                `protobuf:"bytes,2,opt,name=image_tag,json=imageTag,proto3,oneof" json:"image_tag,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImageIdentifier) Reset() {
+	*x = ImageIdentifier{}
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImageIdentifier) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImageIdentifier) ProtoMessage() {}
+
+func (x *ImageIdentifier) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImageIdentifier.ProtoReflect.Descriptor instead.
+func (*ImageIdentifier) Descriptor() ([]byte, []int) {
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *ImageIdentifier) GetImageDigest() string {
+	if x != nil && x.ImageDigest != nil {
+		return *x.ImageDigest
+	}
+	return ""
+}
+
+func (x *ImageIdentifier) GetImageTag() string {
+	if x != nil && x.ImageTag != nil {
+		return *x.ImageTag
+	}
+	return ""
+}
+
+type DescribeImagesRequest struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	RegistryId     *string                `protobuf:"bytes,1,opt,name=registry_id,json=registryId,proto3,oneof" json:"registry_id,omitempty"`
+	RepositoryName *string                `protobuf:"bytes,2,opt,name=repository_name,json=repositoryName,proto3,oneof" json:"repository_name,omitempty"`
+	ImageIds       []*ImageIdentifier     `protobuf:"bytes,3,rep,name=image_ids,json=imageIds,proto3" json:"image_ids,omitempty"`
+	Filter         *string                `protobuf:"bytes,4,opt,name=filter,proto3,oneof" json:"filter,omitempty"`
+	NextToken      *string                `protobuf:"bytes,5,opt,name=next_token,json=nextToken,proto3,oneof" json:"next_token,omitempty"`
+	MaxResults     *int32                 `protobuf:"varint,6,opt,name=max_results,json=maxResults,proto3,oneof" json:"max_results,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *DescribeImagesRequest) Reset() {
+	*x = DescribeImagesRequest{}
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeImagesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeImagesRequest) ProtoMessage() {}
+
+func (x *DescribeImagesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeImagesRequest.ProtoReflect.Descriptor instead.
+func (*DescribeImagesRequest) Descriptor() ([]byte, []int) {
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *DescribeImagesRequest) GetRegistryId() string {
+	if x != nil && x.RegistryId != nil {
+		return *x.RegistryId
+	}
+	return ""
+}
+
+func (x *DescribeImagesRequest) GetRepositoryName() string {
+	if x != nil && x.RepositoryName != nil {
+		return *x.RepositoryName
+	}
+	return ""
+}
+
+func (x *DescribeImagesRequest) GetImageIds() []*ImageIdentifier {
+	if x != nil {
+		return x.ImageIds
+	}
+	return nil
+}
+
+func (x *DescribeImagesRequest) GetFilter() string {
+	if x != nil && x.Filter != nil {
+		return *x.Filter
+	}
+	return ""
+}
+
+func (x *DescribeImagesRequest) GetNextToken() string {
+	if x != nil && x.NextToken != nil {
+		return *x.NextToken
+	}
+	return ""
+}
+
+func (x *DescribeImagesRequest) GetMaxResults() int32 {
+	if x != nil && x.MaxResults != nil {
+		return *x.MaxResults
+	}
+	return 0
+}
+
+type ImageDetail struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	RepositoryName *string                `protobuf:"bytes,1,opt,name=repository_name,json=repositoryName,proto3,oneof" json:"repository_name,omitempty"`
+	ImageTags      []string               `protobuf:"bytes,2,rep,name=image_tags,json=imageTags,proto3" json:"image_tags,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *ImageDetail) Reset() {
+	*x = ImageDetail{}
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImageDetail) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImageDetail) ProtoMessage() {}
+
+func (x *ImageDetail) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImageDetail.ProtoReflect.Descriptor instead.
+func (*ImageDetail) Descriptor() ([]byte, []int) {
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ImageDetail) GetRepositoryName() string {
+	if x != nil && x.RepositoryName != nil {
+		return *x.RepositoryName
+	}
+	return ""
+}
+
+func (x *ImageDetail) GetImageTags() []string {
+	if x != nil {
+		return x.ImageTags
+	}
+	return nil
+}
+
+type DescribeImagesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ImageDetails  []*ImageDetail         `protobuf:"bytes,1,rep,name=image_details,json=imageDetails,proto3" json:"image_details,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeImagesResponse) Reset() {
+	*x = DescribeImagesResponse{}
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeImagesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeImagesResponse) ProtoMessage() {}
+
+func (x *DescribeImagesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeImagesResponse.ProtoReflect.Descriptor instead.
+func (*DescribeImagesResponse) Descriptor() ([]byte, []int) {
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *DescribeImagesResponse) GetImageDetails() []*ImageDetail {
+	if x != nil {
+		return x.ImageDetails
+	}
+	return nil
+}
+
 type DeleteRepositoryRequest struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	RegistryId     *string                `protobuf:"bytes,1,opt,name=registry_id,json=registryId,proto3,oneof" json:"registry_id,omitempty"`
@@ -625,7 +857,7 @@ type DeleteRepositoryRequest struct {
 
 func (x *DeleteRepositoryRequest) Reset() {
 	*x = DeleteRepositoryRequest{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[9]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -637,7 +869,7 @@ func (x *DeleteRepositoryRequest) String() string {
 func (*DeleteRepositoryRequest) ProtoMessage() {}
 
 func (x *DeleteRepositoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[9]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -650,7 +882,7 @@ func (x *DeleteRepositoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRepositoryRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRepositoryRequest) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{9}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *DeleteRepositoryRequest) GetRegistryId() string {
@@ -683,7 +915,7 @@ type DeleteRepositoryResponse struct {
 
 func (x *DeleteRepositoryResponse) Reset() {
 	*x = DeleteRepositoryResponse{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[10]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -695,7 +927,7 @@ func (x *DeleteRepositoryResponse) String() string {
 func (*DeleteRepositoryResponse) ProtoMessage() {}
 
 func (x *DeleteRepositoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[10]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -708,7 +940,7 @@ func (x *DeleteRepositoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRepositoryResponse.ProtoReflect.Descriptor instead.
 func (*DeleteRepositoryResponse) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{10}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DeleteRepositoryResponse) GetRepository() *Repository {
@@ -730,7 +962,7 @@ type PutImageTagMutabilityRequest struct {
 
 func (x *PutImageTagMutabilityRequest) Reset() {
 	*x = PutImageTagMutabilityRequest{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[11]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -742,7 +974,7 @@ func (x *PutImageTagMutabilityRequest) String() string {
 func (*PutImageTagMutabilityRequest) ProtoMessage() {}
 
 func (x *PutImageTagMutabilityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[11]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -755,7 +987,7 @@ func (x *PutImageTagMutabilityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutImageTagMutabilityRequest.ProtoReflect.Descriptor instead.
 func (*PutImageTagMutabilityRequest) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{11}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PutImageTagMutabilityRequest) GetRegistryId() string {
@@ -798,7 +1030,7 @@ type PutImageTagMutabilityResponse struct {
 
 func (x *PutImageTagMutabilityResponse) Reset() {
 	*x = PutImageTagMutabilityResponse{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[12]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -810,7 +1042,7 @@ func (x *PutImageTagMutabilityResponse) String() string {
 func (*PutImageTagMutabilityResponse) ProtoMessage() {}
 
 func (x *PutImageTagMutabilityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[12]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -823,7 +1055,7 @@ func (x *PutImageTagMutabilityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutImageTagMutabilityResponse.ProtoReflect.Descriptor instead.
 func (*PutImageTagMutabilityResponse) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{12}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PutImageTagMutabilityResponse) GetRegistryId() string {
@@ -866,7 +1098,7 @@ type SetRepositoryPolicyRequest struct {
 
 func (x *SetRepositoryPolicyRequest) Reset() {
 	*x = SetRepositoryPolicyRequest{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[13]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -878,7 +1110,7 @@ func (x *SetRepositoryPolicyRequest) String() string {
 func (*SetRepositoryPolicyRequest) ProtoMessage() {}
 
 func (x *SetRepositoryPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[13]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -891,7 +1123,7 @@ func (x *SetRepositoryPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRepositoryPolicyRequest.ProtoReflect.Descriptor instead.
 func (*SetRepositoryPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{13}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SetRepositoryPolicyRequest) GetRegistryId() string {
@@ -933,7 +1165,7 @@ type SetRepositoryPolicyResponse struct {
 
 func (x *SetRepositoryPolicyResponse) Reset() {
 	*x = SetRepositoryPolicyResponse{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[14]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -945,7 +1177,7 @@ func (x *SetRepositoryPolicyResponse) String() string {
 func (*SetRepositoryPolicyResponse) ProtoMessage() {}
 
 func (x *SetRepositoryPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[14]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -958,7 +1190,7 @@ func (x *SetRepositoryPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRepositoryPolicyResponse.ProtoReflect.Descriptor instead.
 func (*SetRepositoryPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{14}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SetRepositoryPolicyResponse) GetRegistryId() string {
@@ -992,7 +1224,7 @@ type GetRepositoryPolicyRequest struct {
 
 func (x *GetRepositoryPolicyRequest) Reset() {
 	*x = GetRepositoryPolicyRequest{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[15]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1004,7 +1236,7 @@ func (x *GetRepositoryPolicyRequest) String() string {
 func (*GetRepositoryPolicyRequest) ProtoMessage() {}
 
 func (x *GetRepositoryPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[15]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1017,7 +1249,7 @@ func (x *GetRepositoryPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRepositoryPolicyRequest.ProtoReflect.Descriptor instead.
 func (*GetRepositoryPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{15}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *GetRepositoryPolicyRequest) GetRegistryId() string {
@@ -1045,7 +1277,7 @@ type GetRepositoryPolicyResponse struct {
 
 func (x *GetRepositoryPolicyResponse) Reset() {
 	*x = GetRepositoryPolicyResponse{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[16]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1057,7 +1289,7 @@ func (x *GetRepositoryPolicyResponse) String() string {
 func (*GetRepositoryPolicyResponse) ProtoMessage() {}
 
 func (x *GetRepositoryPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[16]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1070,7 +1302,7 @@ func (x *GetRepositoryPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRepositoryPolicyResponse.ProtoReflect.Descriptor instead.
 func (*GetRepositoryPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{16}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *GetRepositoryPolicyResponse) GetRegistryId() string {
@@ -1104,7 +1336,7 @@ type DeleteRepositoryPolicyRequest struct {
 
 func (x *DeleteRepositoryPolicyRequest) Reset() {
 	*x = DeleteRepositoryPolicyRequest{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[17]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1116,7 +1348,7 @@ func (x *DeleteRepositoryPolicyRequest) String() string {
 func (*DeleteRepositoryPolicyRequest) ProtoMessage() {}
 
 func (x *DeleteRepositoryPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[17]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1129,7 +1361,7 @@ func (x *DeleteRepositoryPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRepositoryPolicyRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRepositoryPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{17}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *DeleteRepositoryPolicyRequest) GetRegistryId() string {
@@ -1157,7 +1389,7 @@ type DeleteRepositoryPolicyResponse struct {
 
 func (x *DeleteRepositoryPolicyResponse) Reset() {
 	*x = DeleteRepositoryPolicyResponse{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[18]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1169,7 +1401,7 @@ func (x *DeleteRepositoryPolicyResponse) String() string {
 func (*DeleteRepositoryPolicyResponse) ProtoMessage() {}
 
 func (x *DeleteRepositoryPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[18]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1182,7 +1414,7 @@ func (x *DeleteRepositoryPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRepositoryPolicyResponse.ProtoReflect.Descriptor instead.
 func (*DeleteRepositoryPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{18}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *DeleteRepositoryPolicyResponse) GetRegistryId() string {
@@ -1217,7 +1449,7 @@ type PutLifecyclePolicyRequest struct {
 
 func (x *PutLifecyclePolicyRequest) Reset() {
 	*x = PutLifecyclePolicyRequest{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[19]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1229,7 +1461,7 @@ func (x *PutLifecyclePolicyRequest) String() string {
 func (*PutLifecyclePolicyRequest) ProtoMessage() {}
 
 func (x *PutLifecyclePolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[19]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1242,7 +1474,7 @@ func (x *PutLifecyclePolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutLifecyclePolicyRequest.ProtoReflect.Descriptor instead.
 func (*PutLifecyclePolicyRequest) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{19}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *PutLifecyclePolicyRequest) GetRegistryId() string {
@@ -1277,7 +1509,7 @@ type PutLifecyclePolicyResponse struct {
 
 func (x *PutLifecyclePolicyResponse) Reset() {
 	*x = PutLifecyclePolicyResponse{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[20]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1289,7 +1521,7 @@ func (x *PutLifecyclePolicyResponse) String() string {
 func (*PutLifecyclePolicyResponse) ProtoMessage() {}
 
 func (x *PutLifecyclePolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[20]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1302,7 +1534,7 @@ func (x *PutLifecyclePolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutLifecyclePolicyResponse.ProtoReflect.Descriptor instead.
 func (*PutLifecyclePolicyResponse) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{20}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *PutLifecyclePolicyResponse) GetRegistryId() string {
@@ -1336,7 +1568,7 @@ type GetLifecyclePolicyRequest struct {
 
 func (x *GetLifecyclePolicyRequest) Reset() {
 	*x = GetLifecyclePolicyRequest{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[21]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1348,7 +1580,7 @@ func (x *GetLifecyclePolicyRequest) String() string {
 func (*GetLifecyclePolicyRequest) ProtoMessage() {}
 
 func (x *GetLifecyclePolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[21]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1361,7 +1593,7 @@ func (x *GetLifecyclePolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLifecyclePolicyRequest.ProtoReflect.Descriptor instead.
 func (*GetLifecyclePolicyRequest) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{21}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *GetLifecyclePolicyRequest) GetRegistryId() string {
@@ -1389,7 +1621,7 @@ type GetLifecyclePolicyResponse struct {
 
 func (x *GetLifecyclePolicyResponse) Reset() {
 	*x = GetLifecyclePolicyResponse{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[22]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1401,7 +1633,7 @@ func (x *GetLifecyclePolicyResponse) String() string {
 func (*GetLifecyclePolicyResponse) ProtoMessage() {}
 
 func (x *GetLifecyclePolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[22]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1414,7 +1646,7 @@ func (x *GetLifecyclePolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLifecyclePolicyResponse.ProtoReflect.Descriptor instead.
 func (*GetLifecyclePolicyResponse) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{22}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *GetLifecyclePolicyResponse) GetRegistryId() string {
@@ -1448,7 +1680,7 @@ type DeleteLifecyclePolicyRequest struct {
 
 func (x *DeleteLifecyclePolicyRequest) Reset() {
 	*x = DeleteLifecyclePolicyRequest{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[23]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1460,7 +1692,7 @@ func (x *DeleteLifecyclePolicyRequest) String() string {
 func (*DeleteLifecyclePolicyRequest) ProtoMessage() {}
 
 func (x *DeleteLifecyclePolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[23]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1473,7 +1705,7 @@ func (x *DeleteLifecyclePolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteLifecyclePolicyRequest.ProtoReflect.Descriptor instead.
 func (*DeleteLifecyclePolicyRequest) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{23}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DeleteLifecyclePolicyRequest) GetRegistryId() string {
@@ -1501,7 +1733,7 @@ type DeleteLifecyclePolicyResponse struct {
 
 func (x *DeleteLifecyclePolicyResponse) Reset() {
 	*x = DeleteLifecyclePolicyResponse{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[24]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1513,7 +1745,7 @@ func (x *DeleteLifecyclePolicyResponse) String() string {
 func (*DeleteLifecyclePolicyResponse) ProtoMessage() {}
 
 func (x *DeleteLifecyclePolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[24]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1526,7 +1758,7 @@ func (x *DeleteLifecyclePolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteLifecyclePolicyResponse.ProtoReflect.Descriptor instead.
 func (*DeleteLifecyclePolicyResponse) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{24}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *DeleteLifecyclePolicyResponse) GetRegistryId() string {
@@ -1560,7 +1792,7 @@ type TagResourceRequest struct {
 
 func (x *TagResourceRequest) Reset() {
 	*x = TagResourceRequest{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[25]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1572,7 +1804,7 @@ func (x *TagResourceRequest) String() string {
 func (*TagResourceRequest) ProtoMessage() {}
 
 func (x *TagResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[25]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1585,7 +1817,7 @@ func (x *TagResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TagResourceRequest.ProtoReflect.Descriptor instead.
 func (*TagResourceRequest) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{25}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *TagResourceRequest) GetResourceArn() string {
@@ -1610,7 +1842,7 @@ type TagResourceResponse struct {
 
 func (x *TagResourceResponse) Reset() {
 	*x = TagResourceResponse{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[26]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1622,7 +1854,7 @@ func (x *TagResourceResponse) String() string {
 func (*TagResourceResponse) ProtoMessage() {}
 
 func (x *TagResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[26]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1635,7 +1867,7 @@ func (x *TagResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TagResourceResponse.ProtoReflect.Descriptor instead.
 func (*TagResourceResponse) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{26}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{30}
 }
 
 type UntagResourceRequest struct {
@@ -1648,7 +1880,7 @@ type UntagResourceRequest struct {
 
 func (x *UntagResourceRequest) Reset() {
 	*x = UntagResourceRequest{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[27]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1660,7 +1892,7 @@ func (x *UntagResourceRequest) String() string {
 func (*UntagResourceRequest) ProtoMessage() {}
 
 func (x *UntagResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[27]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1673,7 +1905,7 @@ func (x *UntagResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UntagResourceRequest.ProtoReflect.Descriptor instead.
 func (*UntagResourceRequest) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{27}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *UntagResourceRequest) GetResourceArn() string {
@@ -1698,7 +1930,7 @@ type UntagResourceResponse struct {
 
 func (x *UntagResourceResponse) Reset() {
 	*x = UntagResourceResponse{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[28]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1710,7 +1942,7 @@ func (x *UntagResourceResponse) String() string {
 func (*UntagResourceResponse) ProtoMessage() {}
 
 func (x *UntagResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[28]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1723,7 +1955,7 @@ func (x *UntagResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UntagResourceResponse.ProtoReflect.Descriptor instead.
 func (*UntagResourceResponse) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{28}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{32}
 }
 
 type ListTagsForResourceRequest struct {
@@ -1735,7 +1967,7 @@ type ListTagsForResourceRequest struct {
 
 func (x *ListTagsForResourceRequest) Reset() {
 	*x = ListTagsForResourceRequest{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[29]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1747,7 +1979,7 @@ func (x *ListTagsForResourceRequest) String() string {
 func (*ListTagsForResourceRequest) ProtoMessage() {}
 
 func (x *ListTagsForResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[29]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1760,7 +1992,7 @@ func (x *ListTagsForResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTagsForResourceRequest.ProtoReflect.Descriptor instead.
 func (*ListTagsForResourceRequest) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{29}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ListTagsForResourceRequest) GetResourceArn() string {
@@ -1779,7 +2011,7 @@ type ListTagsForResourceResponse struct {
 
 func (x *ListTagsForResourceResponse) Reset() {
 	*x = ListTagsForResourceResponse{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[30]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1791,7 +2023,7 @@ func (x *ListTagsForResourceResponse) String() string {
 func (*ListTagsForResourceResponse) ProtoMessage() {}
 
 func (x *ListTagsForResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[30]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1804,7 +2036,7 @@ func (x *ListTagsForResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTagsForResourceResponse.ProtoReflect.Descriptor instead.
 func (*ListTagsForResourceResponse) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{30}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ListTagsForResourceResponse) GetTags() []*Tag {
@@ -1825,7 +2057,7 @@ type PutImageScanningConfigurationRequest struct {
 
 func (x *PutImageScanningConfigurationRequest) Reset() {
 	*x = PutImageScanningConfigurationRequest{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[31]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1837,7 +2069,7 @@ func (x *PutImageScanningConfigurationRequest) String() string {
 func (*PutImageScanningConfigurationRequest) ProtoMessage() {}
 
 func (x *PutImageScanningConfigurationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[31]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1850,7 +2082,7 @@ func (x *PutImageScanningConfigurationRequest) ProtoReflect() protoreflect.Messa
 
 // Deprecated: Use PutImageScanningConfigurationRequest.ProtoReflect.Descriptor instead.
 func (*PutImageScanningConfigurationRequest) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{31}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *PutImageScanningConfigurationRequest) GetRegistryId() string {
@@ -1885,7 +2117,7 @@ type PutImageScanningConfigurationResponse struct {
 
 func (x *PutImageScanningConfigurationResponse) Reset() {
 	*x = PutImageScanningConfigurationResponse{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[32]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1897,7 +2129,7 @@ func (x *PutImageScanningConfigurationResponse) String() string {
 func (*PutImageScanningConfigurationResponse) ProtoMessage() {}
 
 func (x *PutImageScanningConfigurationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[32]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1910,7 +2142,7 @@ func (x *PutImageScanningConfigurationResponse) ProtoReflect() protoreflect.Mess
 
 // Deprecated: Use PutImageScanningConfigurationResponse.ProtoReflect.Descriptor instead.
 func (*PutImageScanningConfigurationResponse) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{32}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *PutImageScanningConfigurationResponse) GetRegistryId() string {
@@ -1944,7 +2176,7 @@ type PutRegistryScanningConfigurationRequest struct {
 
 func (x *PutRegistryScanningConfigurationRequest) Reset() {
 	*x = PutRegistryScanningConfigurationRequest{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[33]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1956,7 +2188,7 @@ func (x *PutRegistryScanningConfigurationRequest) String() string {
 func (*PutRegistryScanningConfigurationRequest) ProtoMessage() {}
 
 func (x *PutRegistryScanningConfigurationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[33]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1969,7 +2201,7 @@ func (x *PutRegistryScanningConfigurationRequest) ProtoReflect() protoreflect.Me
 
 // Deprecated: Use PutRegistryScanningConfigurationRequest.ProtoReflect.Descriptor instead.
 func (*PutRegistryScanningConfigurationRequest) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{33}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *PutRegistryScanningConfigurationRequest) GetScanType() string {
@@ -1996,7 +2228,7 @@ type RegistryScanningRule struct {
 
 func (x *RegistryScanningRule) Reset() {
 	*x = RegistryScanningRule{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[34]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2008,7 +2240,7 @@ func (x *RegistryScanningRule) String() string {
 func (*RegistryScanningRule) ProtoMessage() {}
 
 func (x *RegistryScanningRule) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[34]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2021,7 +2253,7 @@ func (x *RegistryScanningRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistryScanningRule.ProtoReflect.Descriptor instead.
 func (*RegistryScanningRule) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{34}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RegistryScanningRule) GetScanFrequency() string {
@@ -2048,7 +2280,7 @@ type ScanningRepositoryFilter struct {
 
 func (x *ScanningRepositoryFilter) Reset() {
 	*x = ScanningRepositoryFilter{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[35]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2060,7 +2292,7 @@ func (x *ScanningRepositoryFilter) String() string {
 func (*ScanningRepositoryFilter) ProtoMessage() {}
 
 func (x *ScanningRepositoryFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[35]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2073,7 +2305,7 @@ func (x *ScanningRepositoryFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanningRepositoryFilter.ProtoReflect.Descriptor instead.
 func (*ScanningRepositoryFilter) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{35}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ScanningRepositoryFilter) GetFilter() string {
@@ -2099,7 +2331,7 @@ type PutRegistryScanningConfigurationResponse struct {
 
 func (x *PutRegistryScanningConfigurationResponse) Reset() {
 	*x = PutRegistryScanningConfigurationResponse{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[36]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2111,7 +2343,7 @@ func (x *PutRegistryScanningConfigurationResponse) String() string {
 func (*PutRegistryScanningConfigurationResponse) ProtoMessage() {}
 
 func (x *PutRegistryScanningConfigurationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[36]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2124,7 +2356,7 @@ func (x *PutRegistryScanningConfigurationResponse) ProtoReflect() protoreflect.M
 
 // Deprecated: Use PutRegistryScanningConfigurationResponse.ProtoReflect.Descriptor instead.
 func (*PutRegistryScanningConfigurationResponse) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{36}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *PutRegistryScanningConfigurationResponse) GetRegistryScanningConfiguration() *RegistryScanningConfiguration {
@@ -2144,7 +2376,7 @@ type RegistryScanningConfiguration struct {
 
 func (x *RegistryScanningConfiguration) Reset() {
 	*x = RegistryScanningConfiguration{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[37]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2156,7 +2388,7 @@ func (x *RegistryScanningConfiguration) String() string {
 func (*RegistryScanningConfiguration) ProtoMessage() {}
 
 func (x *RegistryScanningConfiguration) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[37]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2169,7 +2401,7 @@ func (x *RegistryScanningConfiguration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistryScanningConfiguration.ProtoReflect.Descriptor instead.
 func (*RegistryScanningConfiguration) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{37}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RegistryScanningConfiguration) GetScanType() string {
@@ -2194,7 +2426,7 @@ type GetRegistryScanningConfigurationRequest struct {
 
 func (x *GetRegistryScanningConfigurationRequest) Reset() {
 	*x = GetRegistryScanningConfigurationRequest{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[38]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2206,7 +2438,7 @@ func (x *GetRegistryScanningConfigurationRequest) String() string {
 func (*GetRegistryScanningConfigurationRequest) ProtoMessage() {}
 
 func (x *GetRegistryScanningConfigurationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[38]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2219,7 +2451,7 @@ func (x *GetRegistryScanningConfigurationRequest) ProtoReflect() protoreflect.Me
 
 // Deprecated: Use GetRegistryScanningConfigurationRequest.ProtoReflect.Descriptor instead.
 func (*GetRegistryScanningConfigurationRequest) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{38}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{42}
 }
 
 type GetRegistryScanningConfigurationResponse struct {
@@ -2232,7 +2464,7 @@ type GetRegistryScanningConfigurationResponse struct {
 
 func (x *GetRegistryScanningConfigurationResponse) Reset() {
 	*x = GetRegistryScanningConfigurationResponse{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[39]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2244,7 +2476,7 @@ func (x *GetRegistryScanningConfigurationResponse) String() string {
 func (*GetRegistryScanningConfigurationResponse) ProtoMessage() {}
 
 func (x *GetRegistryScanningConfigurationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[39]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2257,7 +2489,7 @@ func (x *GetRegistryScanningConfigurationResponse) ProtoReflect() protoreflect.M
 
 // Deprecated: Use GetRegistryScanningConfigurationResponse.ProtoReflect.Descriptor instead.
 func (*GetRegistryScanningConfigurationResponse) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{39}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *GetRegistryScanningConfigurationResponse) GetRegistryId() string {
@@ -2283,7 +2515,7 @@ type PutReplicationConfigurationRequest struct {
 
 func (x *PutReplicationConfigurationRequest) Reset() {
 	*x = PutReplicationConfigurationRequest{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[40]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2295,7 +2527,7 @@ func (x *PutReplicationConfigurationRequest) String() string {
 func (*PutReplicationConfigurationRequest) ProtoMessage() {}
 
 func (x *PutReplicationConfigurationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[40]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2308,7 +2540,7 @@ func (x *PutReplicationConfigurationRequest) ProtoReflect() protoreflect.Message
 
 // Deprecated: Use PutReplicationConfigurationRequest.ProtoReflect.Descriptor instead.
 func (*PutReplicationConfigurationRequest) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{40}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *PutReplicationConfigurationRequest) GetReplicationConfiguration() *ReplicationConfiguration {
@@ -2327,7 +2559,7 @@ type ReplicationConfiguration struct {
 
 func (x *ReplicationConfiguration) Reset() {
 	*x = ReplicationConfiguration{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[41]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2339,7 +2571,7 @@ func (x *ReplicationConfiguration) String() string {
 func (*ReplicationConfiguration) ProtoMessage() {}
 
 func (x *ReplicationConfiguration) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[41]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2352,7 +2584,7 @@ func (x *ReplicationConfiguration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationConfiguration.ProtoReflect.Descriptor instead.
 func (*ReplicationConfiguration) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{41}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ReplicationConfiguration) GetRules() []*ReplicationRule {
@@ -2372,7 +2604,7 @@ type ReplicationRule struct {
 
 func (x *ReplicationRule) Reset() {
 	*x = ReplicationRule{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[42]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2384,7 +2616,7 @@ func (x *ReplicationRule) String() string {
 func (*ReplicationRule) ProtoMessage() {}
 
 func (x *ReplicationRule) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[42]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2397,7 +2629,7 @@ func (x *ReplicationRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationRule.ProtoReflect.Descriptor instead.
 func (*ReplicationRule) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{42}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ReplicationRule) GetDestinations() []*ReplicationDestination {
@@ -2424,7 +2656,7 @@ type ReplicationDestination struct {
 
 func (x *ReplicationDestination) Reset() {
 	*x = ReplicationDestination{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[43]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2436,7 +2668,7 @@ func (x *ReplicationDestination) String() string {
 func (*ReplicationDestination) ProtoMessage() {}
 
 func (x *ReplicationDestination) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[43]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2449,7 +2681,7 @@ func (x *ReplicationDestination) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationDestination.ProtoReflect.Descriptor instead.
 func (*ReplicationDestination) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{43}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ReplicationDestination) GetRegion() string {
@@ -2476,7 +2708,7 @@ type RepositoryFilter struct {
 
 func (x *RepositoryFilter) Reset() {
 	*x = RepositoryFilter{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[44]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2488,7 +2720,7 @@ func (x *RepositoryFilter) String() string {
 func (*RepositoryFilter) ProtoMessage() {}
 
 func (x *RepositoryFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[44]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2501,7 +2733,7 @@ func (x *RepositoryFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepositoryFilter.ProtoReflect.Descriptor instead.
 func (*RepositoryFilter) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{44}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *RepositoryFilter) GetFilter() string {
@@ -2527,7 +2759,7 @@ type PutReplicationConfigurationResponse struct {
 
 func (x *PutReplicationConfigurationResponse) Reset() {
 	*x = PutReplicationConfigurationResponse{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[45]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2539,7 +2771,7 @@ func (x *PutReplicationConfigurationResponse) String() string {
 func (*PutReplicationConfigurationResponse) ProtoMessage() {}
 
 func (x *PutReplicationConfigurationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[45]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2552,7 +2784,7 @@ func (x *PutReplicationConfigurationResponse) ProtoReflect() protoreflect.Messag
 
 // Deprecated: Use PutReplicationConfigurationResponse.ProtoReflect.Descriptor instead.
 func (*PutReplicationConfigurationResponse) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{45}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *PutReplicationConfigurationResponse) GetReplicationConfiguration() *ReplicationConfiguration {
@@ -2570,7 +2802,7 @@ type DescribeRegistryRequest struct {
 
 func (x *DescribeRegistryRequest) Reset() {
 	*x = DescribeRegistryRequest{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[46]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2582,7 +2814,7 @@ func (x *DescribeRegistryRequest) String() string {
 func (*DescribeRegistryRequest) ProtoMessage() {}
 
 func (x *DescribeRegistryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[46]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2595,7 +2827,7 @@ func (x *DescribeRegistryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeRegistryRequest.ProtoReflect.Descriptor instead.
 func (*DescribeRegistryRequest) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{46}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{50}
 }
 
 type DescribeRegistryResponse struct {
@@ -2608,7 +2840,7 @@ type DescribeRegistryResponse struct {
 
 func (x *DescribeRegistryResponse) Reset() {
 	*x = DescribeRegistryResponse{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[47]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2620,7 +2852,7 @@ func (x *DescribeRegistryResponse) String() string {
 func (*DescribeRegistryResponse) ProtoMessage() {}
 
 func (x *DescribeRegistryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[47]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2633,7 +2865,7 @@ func (x *DescribeRegistryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeRegistryResponse.ProtoReflect.Descriptor instead.
 func (*DescribeRegistryResponse) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{47}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *DescribeRegistryResponse) GetRegistryId() string {
@@ -2659,7 +2891,7 @@ type PutRegistryPolicyRequest struct {
 
 func (x *PutRegistryPolicyRequest) Reset() {
 	*x = PutRegistryPolicyRequest{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[48]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2671,7 +2903,7 @@ func (x *PutRegistryPolicyRequest) String() string {
 func (*PutRegistryPolicyRequest) ProtoMessage() {}
 
 func (x *PutRegistryPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[48]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2684,7 +2916,7 @@ func (x *PutRegistryPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutRegistryPolicyRequest.ProtoReflect.Descriptor instead.
 func (*PutRegistryPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{48}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *PutRegistryPolicyRequest) GetPolicyText() string {
@@ -2704,7 +2936,7 @@ type PutRegistryPolicyResponse struct {
 
 func (x *PutRegistryPolicyResponse) Reset() {
 	*x = PutRegistryPolicyResponse{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[49]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2716,7 +2948,7 @@ func (x *PutRegistryPolicyResponse) String() string {
 func (*PutRegistryPolicyResponse) ProtoMessage() {}
 
 func (x *PutRegistryPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[49]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2729,7 +2961,7 @@ func (x *PutRegistryPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutRegistryPolicyResponse.ProtoReflect.Descriptor instead.
 func (*PutRegistryPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{49}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *PutRegistryPolicyResponse) GetRegistryId() string {
@@ -2754,7 +2986,7 @@ type GetRegistryPolicyRequest struct {
 
 func (x *GetRegistryPolicyRequest) Reset() {
 	*x = GetRegistryPolicyRequest{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[50]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2766,7 +2998,7 @@ func (x *GetRegistryPolicyRequest) String() string {
 func (*GetRegistryPolicyRequest) ProtoMessage() {}
 
 func (x *GetRegistryPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[50]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2779,7 +3011,7 @@ func (x *GetRegistryPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRegistryPolicyRequest.ProtoReflect.Descriptor instead.
 func (*GetRegistryPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{50}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{54}
 }
 
 type GetRegistryPolicyResponse struct {
@@ -2792,7 +3024,7 @@ type GetRegistryPolicyResponse struct {
 
 func (x *GetRegistryPolicyResponse) Reset() {
 	*x = GetRegistryPolicyResponse{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[51]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2804,7 +3036,7 @@ func (x *GetRegistryPolicyResponse) String() string {
 func (*GetRegistryPolicyResponse) ProtoMessage() {}
 
 func (x *GetRegistryPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[51]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2817,7 +3049,7 @@ func (x *GetRegistryPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRegistryPolicyResponse.ProtoReflect.Descriptor instead.
 func (*GetRegistryPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{51}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *GetRegistryPolicyResponse) GetRegistryId() string {
@@ -2842,7 +3074,7 @@ type DeleteRegistryPolicyRequest struct {
 
 func (x *DeleteRegistryPolicyRequest) Reset() {
 	*x = DeleteRegistryPolicyRequest{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[52]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2854,7 +3086,7 @@ func (x *DeleteRegistryPolicyRequest) String() string {
 func (*DeleteRegistryPolicyRequest) ProtoMessage() {}
 
 func (x *DeleteRegistryPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[52]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2867,7 +3099,7 @@ func (x *DeleteRegistryPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRegistryPolicyRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRegistryPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{52}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{56}
 }
 
 type DeleteRegistryPolicyResponse struct {
@@ -2880,7 +3112,7 @@ type DeleteRegistryPolicyResponse struct {
 
 func (x *DeleteRegistryPolicyResponse) Reset() {
 	*x = DeleteRegistryPolicyResponse{}
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[53]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2892,7 +3124,7 @@ func (x *DeleteRegistryPolicyResponse) String() string {
 func (*DeleteRegistryPolicyResponse) ProtoMessage() {}
 
 func (x *DeleteRegistryPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[53]
+	mi := &file_postern_ecr_v1_ecr_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2905,7 +3137,7 @@ func (x *DeleteRegistryPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRegistryPolicyResponse.ProtoReflect.Descriptor instead.
 func (*DeleteRegistryPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{53}
+	return file_postern_ecr_v1_ecr_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *DeleteRegistryPolicyResponse) GetRegistryId() string {
@@ -3004,7 +3236,35 @@ const file_postern_ecr_v1_ecr_proto_rawDesc = "" +
 	"\frepositories\x18\x01 \x03(\v2\x1a.postern.ecr.v1.RepositoryB\x06\xaa\xbb\x18\x02H\x01R\frepositories\x12\"\n" +
 	"\n" +
 	"next_token\x18\x02 \x01(\tH\x00R\tnextToken\x88\x01\x01B\r\n" +
-	"\v_next_token\"\xbe\x01\n" +
+	"\v_next_token\"z\n" +
+	"\x0fImageIdentifier\x12&\n" +
+	"\fimage_digest\x18\x01 \x01(\tH\x00R\vimageDigest\x88\x01\x01\x12 \n" +
+	"\timage_tag\x18\x02 \x01(\tH\x01R\bimageTag\x88\x01\x01B\x0f\n" +
+	"\r_image_digestB\f\n" +
+	"\n" +
+	"_image_tag\"\xe6\x02\n" +
+	"\x15DescribeImagesRequest\x12$\n" +
+	"\vregistry_id\x18\x01 \x01(\tH\x00R\n" +
+	"registryId\x88\x01\x01\x12,\n" +
+	"\x0frepository_name\x18\x02 \x01(\tH\x01R\x0erepositoryName\x88\x01\x01\x12<\n" +
+	"\timage_ids\x18\x03 \x03(\v2\x1f.postern.ecr.v1.ImageIdentifierR\bimageIds\x12#\n" +
+	"\x06filter\x18\x04 \x01(\tB\x06\xaa\xbb\x18\x02x\x01H\x02R\x06filter\x88\x01\x01\x12\"\n" +
+	"\n" +
+	"next_token\x18\x05 \x01(\tH\x03R\tnextToken\x88\x01\x01\x12$\n" +
+	"\vmax_results\x18\x06 \x01(\x05H\x04R\n" +
+	"maxResults\x88\x01\x01B\x0e\n" +
+	"\f_registry_idB\x12\n" +
+	"\x10_repository_nameB\t\n" +
+	"\a_filterB\r\n" +
+	"\v_next_tokenB\x0e\n" +
+	"\f_max_results\"n\n" +
+	"\vImageDetail\x12,\n" +
+	"\x0frepository_name\x18\x01 \x01(\tH\x00R\x0erepositoryName\x88\x01\x01\x12\x1d\n" +
+	"\n" +
+	"image_tags\x18\x02 \x03(\tR\timageTagsB\x12\n" +
+	"\x10_repository_name\"Z\n" +
+	"\x16DescribeImagesResponse\x12@\n" +
+	"\rimage_details\x18\x01 \x03(\v2\x1b.postern.ecr.v1.ImageDetailR\fimageDetails\"\xbe\x01\n" +
 	"\x17DeleteRepositoryRequest\x12$\n" +
 	"\vregistry_id\x18\x01 \x01(\tH\x00R\n" +
 	"registryId\x88\x01\x01\x124\n" +
@@ -3241,10 +3501,11 @@ const file_postern_ecr_v1_ecr_proto_rawDesc = "" +
 	"\vpolicy_text\x18\x02 \x01(\tH\x01R\n" +
 	"policyText\x88\x01\x01B\x0e\n" +
 	"\f_registry_idB\x0e\n" +
-	"\f_policy_text2\xb2\x14\n" +
+	"\f_policy_text2\x93\x15\n" +
 	"\x03ECR\x12m\n" +
 	"\x10CreateRepository\x12'.postern.ecr.v1.CreateRepositoryRequest\x1a(.postern.ecr.v1.CreateRepositoryResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12q\n" +
-	"\x14DescribeRepositories\x12+.postern.ecr.v1.DescribeRepositoriesRequest\x1a,.postern.ecr.v1.DescribeRepositoriesResponse\x12m\n" +
+	"\x14DescribeRepositories\x12+.postern.ecr.v1.DescribeRepositoriesRequest\x1a,.postern.ecr.v1.DescribeRepositoriesResponse\x12_\n" +
+	"\x0eDescribeImages\x12%.postern.ecr.v1.DescribeImagesRequest\x1a&.postern.ecr.v1.DescribeImagesResponse\x12m\n" +
 	"\x10DeleteRepository\x12'.postern.ecr.v1.DeleteRepositoryRequest\x1a(.postern.ecr.v1.DeleteRepositoryResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12|\n" +
 	"\x15PutImageTagMutability\x12,.postern.ecr.v1.PutImageTagMutabilityRequest\x1a-.postern.ecr.v1.PutImageTagMutabilityResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12v\n" +
 	"\x13SetRepositoryPolicy\x12*.postern.ecr.v1.SetRepositoryPolicyRequest\x1a+.postern.ecr.v1.SetRepositoryPolicyResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12n\n" +
@@ -3278,7 +3539,7 @@ func file_postern_ecr_v1_ecr_proto_rawDescGZIP() []byte {
 	return file_postern_ecr_v1_ecr_proto_rawDescData
 }
 
-var file_postern_ecr_v1_ecr_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
+var file_postern_ecr_v1_ecr_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
 var file_postern_ecr_v1_ecr_proto_goTypes = []any{
 	(*Tag)(nil),                                      // 0: postern.ecr.v1.Tag
 	(*ImageScanningConfiguration)(nil),               // 1: postern.ecr.v1.ImageScanningConfiguration
@@ -3289,51 +3550,55 @@ var file_postern_ecr_v1_ecr_proto_goTypes = []any{
 	(*CreateRepositoryResponse)(nil),                 // 6: postern.ecr.v1.CreateRepositoryResponse
 	(*DescribeRepositoriesRequest)(nil),              // 7: postern.ecr.v1.DescribeRepositoriesRequest
 	(*DescribeRepositoriesResponse)(nil),             // 8: postern.ecr.v1.DescribeRepositoriesResponse
-	(*DeleteRepositoryRequest)(nil),                  // 9: postern.ecr.v1.DeleteRepositoryRequest
-	(*DeleteRepositoryResponse)(nil),                 // 10: postern.ecr.v1.DeleteRepositoryResponse
-	(*PutImageTagMutabilityRequest)(nil),             // 11: postern.ecr.v1.PutImageTagMutabilityRequest
-	(*PutImageTagMutabilityResponse)(nil),            // 12: postern.ecr.v1.PutImageTagMutabilityResponse
-	(*SetRepositoryPolicyRequest)(nil),               // 13: postern.ecr.v1.SetRepositoryPolicyRequest
-	(*SetRepositoryPolicyResponse)(nil),              // 14: postern.ecr.v1.SetRepositoryPolicyResponse
-	(*GetRepositoryPolicyRequest)(nil),               // 15: postern.ecr.v1.GetRepositoryPolicyRequest
-	(*GetRepositoryPolicyResponse)(nil),              // 16: postern.ecr.v1.GetRepositoryPolicyResponse
-	(*DeleteRepositoryPolicyRequest)(nil),            // 17: postern.ecr.v1.DeleteRepositoryPolicyRequest
-	(*DeleteRepositoryPolicyResponse)(nil),           // 18: postern.ecr.v1.DeleteRepositoryPolicyResponse
-	(*PutLifecyclePolicyRequest)(nil),                // 19: postern.ecr.v1.PutLifecyclePolicyRequest
-	(*PutLifecyclePolicyResponse)(nil),               // 20: postern.ecr.v1.PutLifecyclePolicyResponse
-	(*GetLifecyclePolicyRequest)(nil),                // 21: postern.ecr.v1.GetLifecyclePolicyRequest
-	(*GetLifecyclePolicyResponse)(nil),               // 22: postern.ecr.v1.GetLifecyclePolicyResponse
-	(*DeleteLifecyclePolicyRequest)(nil),             // 23: postern.ecr.v1.DeleteLifecyclePolicyRequest
-	(*DeleteLifecyclePolicyResponse)(nil),            // 24: postern.ecr.v1.DeleteLifecyclePolicyResponse
-	(*TagResourceRequest)(nil),                       // 25: postern.ecr.v1.TagResourceRequest
-	(*TagResourceResponse)(nil),                      // 26: postern.ecr.v1.TagResourceResponse
-	(*UntagResourceRequest)(nil),                     // 27: postern.ecr.v1.UntagResourceRequest
-	(*UntagResourceResponse)(nil),                    // 28: postern.ecr.v1.UntagResourceResponse
-	(*ListTagsForResourceRequest)(nil),               // 29: postern.ecr.v1.ListTagsForResourceRequest
-	(*ListTagsForResourceResponse)(nil),              // 30: postern.ecr.v1.ListTagsForResourceResponse
-	(*PutImageScanningConfigurationRequest)(nil),     // 31: postern.ecr.v1.PutImageScanningConfigurationRequest
-	(*PutImageScanningConfigurationResponse)(nil),    // 32: postern.ecr.v1.PutImageScanningConfigurationResponse
-	(*PutRegistryScanningConfigurationRequest)(nil),  // 33: postern.ecr.v1.PutRegistryScanningConfigurationRequest
-	(*RegistryScanningRule)(nil),                     // 34: postern.ecr.v1.RegistryScanningRule
-	(*ScanningRepositoryFilter)(nil),                 // 35: postern.ecr.v1.ScanningRepositoryFilter
-	(*PutRegistryScanningConfigurationResponse)(nil), // 36: postern.ecr.v1.PutRegistryScanningConfigurationResponse
-	(*RegistryScanningConfiguration)(nil),            // 37: postern.ecr.v1.RegistryScanningConfiguration
-	(*GetRegistryScanningConfigurationRequest)(nil),  // 38: postern.ecr.v1.GetRegistryScanningConfigurationRequest
-	(*GetRegistryScanningConfigurationResponse)(nil), // 39: postern.ecr.v1.GetRegistryScanningConfigurationResponse
-	(*PutReplicationConfigurationRequest)(nil),       // 40: postern.ecr.v1.PutReplicationConfigurationRequest
-	(*ReplicationConfiguration)(nil),                 // 41: postern.ecr.v1.ReplicationConfiguration
-	(*ReplicationRule)(nil),                          // 42: postern.ecr.v1.ReplicationRule
-	(*ReplicationDestination)(nil),                   // 43: postern.ecr.v1.ReplicationDestination
-	(*RepositoryFilter)(nil),                         // 44: postern.ecr.v1.RepositoryFilter
-	(*PutReplicationConfigurationResponse)(nil),      // 45: postern.ecr.v1.PutReplicationConfigurationResponse
-	(*DescribeRegistryRequest)(nil),                  // 46: postern.ecr.v1.DescribeRegistryRequest
-	(*DescribeRegistryResponse)(nil),                 // 47: postern.ecr.v1.DescribeRegistryResponse
-	(*PutRegistryPolicyRequest)(nil),                 // 48: postern.ecr.v1.PutRegistryPolicyRequest
-	(*PutRegistryPolicyResponse)(nil),                // 49: postern.ecr.v1.PutRegistryPolicyResponse
-	(*GetRegistryPolicyRequest)(nil),                 // 50: postern.ecr.v1.GetRegistryPolicyRequest
-	(*GetRegistryPolicyResponse)(nil),                // 51: postern.ecr.v1.GetRegistryPolicyResponse
-	(*DeleteRegistryPolicyRequest)(nil),              // 52: postern.ecr.v1.DeleteRegistryPolicyRequest
-	(*DeleteRegistryPolicyResponse)(nil),             // 53: postern.ecr.v1.DeleteRegistryPolicyResponse
+	(*ImageIdentifier)(nil),                          // 9: postern.ecr.v1.ImageIdentifier
+	(*DescribeImagesRequest)(nil),                    // 10: postern.ecr.v1.DescribeImagesRequest
+	(*ImageDetail)(nil),                              // 11: postern.ecr.v1.ImageDetail
+	(*DescribeImagesResponse)(nil),                   // 12: postern.ecr.v1.DescribeImagesResponse
+	(*DeleteRepositoryRequest)(nil),                  // 13: postern.ecr.v1.DeleteRepositoryRequest
+	(*DeleteRepositoryResponse)(nil),                 // 14: postern.ecr.v1.DeleteRepositoryResponse
+	(*PutImageTagMutabilityRequest)(nil),             // 15: postern.ecr.v1.PutImageTagMutabilityRequest
+	(*PutImageTagMutabilityResponse)(nil),            // 16: postern.ecr.v1.PutImageTagMutabilityResponse
+	(*SetRepositoryPolicyRequest)(nil),               // 17: postern.ecr.v1.SetRepositoryPolicyRequest
+	(*SetRepositoryPolicyResponse)(nil),              // 18: postern.ecr.v1.SetRepositoryPolicyResponse
+	(*GetRepositoryPolicyRequest)(nil),               // 19: postern.ecr.v1.GetRepositoryPolicyRequest
+	(*GetRepositoryPolicyResponse)(nil),              // 20: postern.ecr.v1.GetRepositoryPolicyResponse
+	(*DeleteRepositoryPolicyRequest)(nil),            // 21: postern.ecr.v1.DeleteRepositoryPolicyRequest
+	(*DeleteRepositoryPolicyResponse)(nil),           // 22: postern.ecr.v1.DeleteRepositoryPolicyResponse
+	(*PutLifecyclePolicyRequest)(nil),                // 23: postern.ecr.v1.PutLifecyclePolicyRequest
+	(*PutLifecyclePolicyResponse)(nil),               // 24: postern.ecr.v1.PutLifecyclePolicyResponse
+	(*GetLifecyclePolicyRequest)(nil),                // 25: postern.ecr.v1.GetLifecyclePolicyRequest
+	(*GetLifecyclePolicyResponse)(nil),               // 26: postern.ecr.v1.GetLifecyclePolicyResponse
+	(*DeleteLifecyclePolicyRequest)(nil),             // 27: postern.ecr.v1.DeleteLifecyclePolicyRequest
+	(*DeleteLifecyclePolicyResponse)(nil),            // 28: postern.ecr.v1.DeleteLifecyclePolicyResponse
+	(*TagResourceRequest)(nil),                       // 29: postern.ecr.v1.TagResourceRequest
+	(*TagResourceResponse)(nil),                      // 30: postern.ecr.v1.TagResourceResponse
+	(*UntagResourceRequest)(nil),                     // 31: postern.ecr.v1.UntagResourceRequest
+	(*UntagResourceResponse)(nil),                    // 32: postern.ecr.v1.UntagResourceResponse
+	(*ListTagsForResourceRequest)(nil),               // 33: postern.ecr.v1.ListTagsForResourceRequest
+	(*ListTagsForResourceResponse)(nil),              // 34: postern.ecr.v1.ListTagsForResourceResponse
+	(*PutImageScanningConfigurationRequest)(nil),     // 35: postern.ecr.v1.PutImageScanningConfigurationRequest
+	(*PutImageScanningConfigurationResponse)(nil),    // 36: postern.ecr.v1.PutImageScanningConfigurationResponse
+	(*PutRegistryScanningConfigurationRequest)(nil),  // 37: postern.ecr.v1.PutRegistryScanningConfigurationRequest
+	(*RegistryScanningRule)(nil),                     // 38: postern.ecr.v1.RegistryScanningRule
+	(*ScanningRepositoryFilter)(nil),                 // 39: postern.ecr.v1.ScanningRepositoryFilter
+	(*PutRegistryScanningConfigurationResponse)(nil), // 40: postern.ecr.v1.PutRegistryScanningConfigurationResponse
+	(*RegistryScanningConfiguration)(nil),            // 41: postern.ecr.v1.RegistryScanningConfiguration
+	(*GetRegistryScanningConfigurationRequest)(nil),  // 42: postern.ecr.v1.GetRegistryScanningConfigurationRequest
+	(*GetRegistryScanningConfigurationResponse)(nil), // 43: postern.ecr.v1.GetRegistryScanningConfigurationResponse
+	(*PutReplicationConfigurationRequest)(nil),       // 44: postern.ecr.v1.PutReplicationConfigurationRequest
+	(*ReplicationConfiguration)(nil),                 // 45: postern.ecr.v1.ReplicationConfiguration
+	(*ReplicationRule)(nil),                          // 46: postern.ecr.v1.ReplicationRule
+	(*ReplicationDestination)(nil),                   // 47: postern.ecr.v1.ReplicationDestination
+	(*RepositoryFilter)(nil),                         // 48: postern.ecr.v1.RepositoryFilter
+	(*PutReplicationConfigurationResponse)(nil),      // 49: postern.ecr.v1.PutReplicationConfigurationResponse
+	(*DescribeRegistryRequest)(nil),                  // 50: postern.ecr.v1.DescribeRegistryRequest
+	(*DescribeRegistryResponse)(nil),                 // 51: postern.ecr.v1.DescribeRegistryResponse
+	(*PutRegistryPolicyRequest)(nil),                 // 52: postern.ecr.v1.PutRegistryPolicyRequest
+	(*PutRegistryPolicyResponse)(nil),                // 53: postern.ecr.v1.PutRegistryPolicyResponse
+	(*GetRegistryPolicyRequest)(nil),                 // 54: postern.ecr.v1.GetRegistryPolicyRequest
+	(*GetRegistryPolicyResponse)(nil),                // 55: postern.ecr.v1.GetRegistryPolicyResponse
+	(*DeleteRegistryPolicyRequest)(nil),              // 56: postern.ecr.v1.DeleteRegistryPolicyRequest
+	(*DeleteRegistryPolicyResponse)(nil),             // 57: postern.ecr.v1.DeleteRegistryPolicyResponse
 }
 var file_postern_ecr_v1_ecr_proto_depIdxs = []int32{
 	1,  // 0: postern.ecr.v1.Repository.image_scanning_configuration:type_name -> postern.ecr.v1.ImageScanningConfiguration
@@ -3346,71 +3611,75 @@ var file_postern_ecr_v1_ecr_proto_depIdxs = []int32{
 	2,  // 7: postern.ecr.v1.CreateRepositoryRequest.encryption_configuration:type_name -> postern.ecr.v1.EncryptionConfiguration
 	4,  // 8: postern.ecr.v1.CreateRepositoryResponse.repository:type_name -> postern.ecr.v1.Repository
 	4,  // 9: postern.ecr.v1.DescribeRepositoriesResponse.repositories:type_name -> postern.ecr.v1.Repository
-	4,  // 10: postern.ecr.v1.DeleteRepositoryResponse.repository:type_name -> postern.ecr.v1.Repository
-	3,  // 11: postern.ecr.v1.PutImageTagMutabilityRequest.image_tag_mutability_exclusion_filters:type_name -> postern.ecr.v1.ImageTagMutabilityExclusionFilter
-	3,  // 12: postern.ecr.v1.PutImageTagMutabilityResponse.image_tag_mutability_exclusion_filters:type_name -> postern.ecr.v1.ImageTagMutabilityExclusionFilter
-	0,  // 13: postern.ecr.v1.TagResourceRequest.tags:type_name -> postern.ecr.v1.Tag
-	0,  // 14: postern.ecr.v1.ListTagsForResourceResponse.tags:type_name -> postern.ecr.v1.Tag
-	1,  // 15: postern.ecr.v1.PutImageScanningConfigurationRequest.image_scanning_configuration:type_name -> postern.ecr.v1.ImageScanningConfiguration
-	1,  // 16: postern.ecr.v1.PutImageScanningConfigurationResponse.image_scanning_configuration:type_name -> postern.ecr.v1.ImageScanningConfiguration
-	34, // 17: postern.ecr.v1.PutRegistryScanningConfigurationRequest.rules:type_name -> postern.ecr.v1.RegistryScanningRule
-	35, // 18: postern.ecr.v1.RegistryScanningRule.repository_filters:type_name -> postern.ecr.v1.ScanningRepositoryFilter
-	37, // 19: postern.ecr.v1.PutRegistryScanningConfigurationResponse.registry_scanning_configuration:type_name -> postern.ecr.v1.RegistryScanningConfiguration
-	34, // 20: postern.ecr.v1.RegistryScanningConfiguration.rules:type_name -> postern.ecr.v1.RegistryScanningRule
-	37, // 21: postern.ecr.v1.GetRegistryScanningConfigurationResponse.scanning_configuration:type_name -> postern.ecr.v1.RegistryScanningConfiguration
-	41, // 22: postern.ecr.v1.PutReplicationConfigurationRequest.replication_configuration:type_name -> postern.ecr.v1.ReplicationConfiguration
-	42, // 23: postern.ecr.v1.ReplicationConfiguration.rules:type_name -> postern.ecr.v1.ReplicationRule
-	43, // 24: postern.ecr.v1.ReplicationRule.destinations:type_name -> postern.ecr.v1.ReplicationDestination
-	44, // 25: postern.ecr.v1.ReplicationRule.repository_filters:type_name -> postern.ecr.v1.RepositoryFilter
-	41, // 26: postern.ecr.v1.PutReplicationConfigurationResponse.replication_configuration:type_name -> postern.ecr.v1.ReplicationConfiguration
-	41, // 27: postern.ecr.v1.DescribeRegistryResponse.replication_configuration:type_name -> postern.ecr.v1.ReplicationConfiguration
-	5,  // 28: postern.ecr.v1.ECR.CreateRepository:input_type -> postern.ecr.v1.CreateRepositoryRequest
-	7,  // 29: postern.ecr.v1.ECR.DescribeRepositories:input_type -> postern.ecr.v1.DescribeRepositoriesRequest
-	9,  // 30: postern.ecr.v1.ECR.DeleteRepository:input_type -> postern.ecr.v1.DeleteRepositoryRequest
-	11, // 31: postern.ecr.v1.ECR.PutImageTagMutability:input_type -> postern.ecr.v1.PutImageTagMutabilityRequest
-	13, // 32: postern.ecr.v1.ECR.SetRepositoryPolicy:input_type -> postern.ecr.v1.SetRepositoryPolicyRequest
-	15, // 33: postern.ecr.v1.ECR.GetRepositoryPolicy:input_type -> postern.ecr.v1.GetRepositoryPolicyRequest
-	17, // 34: postern.ecr.v1.ECR.DeleteRepositoryPolicy:input_type -> postern.ecr.v1.DeleteRepositoryPolicyRequest
-	19, // 35: postern.ecr.v1.ECR.PutLifecyclePolicy:input_type -> postern.ecr.v1.PutLifecyclePolicyRequest
-	21, // 36: postern.ecr.v1.ECR.GetLifecyclePolicy:input_type -> postern.ecr.v1.GetLifecyclePolicyRequest
-	23, // 37: postern.ecr.v1.ECR.DeleteLifecyclePolicy:input_type -> postern.ecr.v1.DeleteLifecyclePolicyRequest
-	25, // 38: postern.ecr.v1.ECR.TagResource:input_type -> postern.ecr.v1.TagResourceRequest
-	27, // 39: postern.ecr.v1.ECR.UntagResource:input_type -> postern.ecr.v1.UntagResourceRequest
-	29, // 40: postern.ecr.v1.ECR.ListTagsForResource:input_type -> postern.ecr.v1.ListTagsForResourceRequest
-	31, // 41: postern.ecr.v1.ECR.PutImageScanningConfiguration:input_type -> postern.ecr.v1.PutImageScanningConfigurationRequest
-	33, // 42: postern.ecr.v1.ECR.PutRegistryScanningConfiguration:input_type -> postern.ecr.v1.PutRegistryScanningConfigurationRequest
-	38, // 43: postern.ecr.v1.ECR.GetRegistryScanningConfiguration:input_type -> postern.ecr.v1.GetRegistryScanningConfigurationRequest
-	40, // 44: postern.ecr.v1.ECR.PutReplicationConfiguration:input_type -> postern.ecr.v1.PutReplicationConfigurationRequest
-	46, // 45: postern.ecr.v1.ECR.DescribeRegistry:input_type -> postern.ecr.v1.DescribeRegistryRequest
-	48, // 46: postern.ecr.v1.ECR.PutRegistryPolicy:input_type -> postern.ecr.v1.PutRegistryPolicyRequest
-	50, // 47: postern.ecr.v1.ECR.GetRegistryPolicy:input_type -> postern.ecr.v1.GetRegistryPolicyRequest
-	52, // 48: postern.ecr.v1.ECR.DeleteRegistryPolicy:input_type -> postern.ecr.v1.DeleteRegistryPolicyRequest
-	6,  // 49: postern.ecr.v1.ECR.CreateRepository:output_type -> postern.ecr.v1.CreateRepositoryResponse
-	8,  // 50: postern.ecr.v1.ECR.DescribeRepositories:output_type -> postern.ecr.v1.DescribeRepositoriesResponse
-	10, // 51: postern.ecr.v1.ECR.DeleteRepository:output_type -> postern.ecr.v1.DeleteRepositoryResponse
-	12, // 52: postern.ecr.v1.ECR.PutImageTagMutability:output_type -> postern.ecr.v1.PutImageTagMutabilityResponse
-	14, // 53: postern.ecr.v1.ECR.SetRepositoryPolicy:output_type -> postern.ecr.v1.SetRepositoryPolicyResponse
-	16, // 54: postern.ecr.v1.ECR.GetRepositoryPolicy:output_type -> postern.ecr.v1.GetRepositoryPolicyResponse
-	18, // 55: postern.ecr.v1.ECR.DeleteRepositoryPolicy:output_type -> postern.ecr.v1.DeleteRepositoryPolicyResponse
-	20, // 56: postern.ecr.v1.ECR.PutLifecyclePolicy:output_type -> postern.ecr.v1.PutLifecyclePolicyResponse
-	22, // 57: postern.ecr.v1.ECR.GetLifecyclePolicy:output_type -> postern.ecr.v1.GetLifecyclePolicyResponse
-	24, // 58: postern.ecr.v1.ECR.DeleteLifecyclePolicy:output_type -> postern.ecr.v1.DeleteLifecyclePolicyResponse
-	26, // 59: postern.ecr.v1.ECR.TagResource:output_type -> postern.ecr.v1.TagResourceResponse
-	28, // 60: postern.ecr.v1.ECR.UntagResource:output_type -> postern.ecr.v1.UntagResourceResponse
-	30, // 61: postern.ecr.v1.ECR.ListTagsForResource:output_type -> postern.ecr.v1.ListTagsForResourceResponse
-	32, // 62: postern.ecr.v1.ECR.PutImageScanningConfiguration:output_type -> postern.ecr.v1.PutImageScanningConfigurationResponse
-	36, // 63: postern.ecr.v1.ECR.PutRegistryScanningConfiguration:output_type -> postern.ecr.v1.PutRegistryScanningConfigurationResponse
-	39, // 64: postern.ecr.v1.ECR.GetRegistryScanningConfiguration:output_type -> postern.ecr.v1.GetRegistryScanningConfigurationResponse
-	45, // 65: postern.ecr.v1.ECR.PutReplicationConfiguration:output_type -> postern.ecr.v1.PutReplicationConfigurationResponse
-	47, // 66: postern.ecr.v1.ECR.DescribeRegistry:output_type -> postern.ecr.v1.DescribeRegistryResponse
-	49, // 67: postern.ecr.v1.ECR.PutRegistryPolicy:output_type -> postern.ecr.v1.PutRegistryPolicyResponse
-	51, // 68: postern.ecr.v1.ECR.GetRegistryPolicy:output_type -> postern.ecr.v1.GetRegistryPolicyResponse
-	53, // 69: postern.ecr.v1.ECR.DeleteRegistryPolicy:output_type -> postern.ecr.v1.DeleteRegistryPolicyResponse
-	49, // [49:70] is the sub-list for method output_type
-	28, // [28:49] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	9,  // 10: postern.ecr.v1.DescribeImagesRequest.image_ids:type_name -> postern.ecr.v1.ImageIdentifier
+	11, // 11: postern.ecr.v1.DescribeImagesResponse.image_details:type_name -> postern.ecr.v1.ImageDetail
+	4,  // 12: postern.ecr.v1.DeleteRepositoryResponse.repository:type_name -> postern.ecr.v1.Repository
+	3,  // 13: postern.ecr.v1.PutImageTagMutabilityRequest.image_tag_mutability_exclusion_filters:type_name -> postern.ecr.v1.ImageTagMutabilityExclusionFilter
+	3,  // 14: postern.ecr.v1.PutImageTagMutabilityResponse.image_tag_mutability_exclusion_filters:type_name -> postern.ecr.v1.ImageTagMutabilityExclusionFilter
+	0,  // 15: postern.ecr.v1.TagResourceRequest.tags:type_name -> postern.ecr.v1.Tag
+	0,  // 16: postern.ecr.v1.ListTagsForResourceResponse.tags:type_name -> postern.ecr.v1.Tag
+	1,  // 17: postern.ecr.v1.PutImageScanningConfigurationRequest.image_scanning_configuration:type_name -> postern.ecr.v1.ImageScanningConfiguration
+	1,  // 18: postern.ecr.v1.PutImageScanningConfigurationResponse.image_scanning_configuration:type_name -> postern.ecr.v1.ImageScanningConfiguration
+	38, // 19: postern.ecr.v1.PutRegistryScanningConfigurationRequest.rules:type_name -> postern.ecr.v1.RegistryScanningRule
+	39, // 20: postern.ecr.v1.RegistryScanningRule.repository_filters:type_name -> postern.ecr.v1.ScanningRepositoryFilter
+	41, // 21: postern.ecr.v1.PutRegistryScanningConfigurationResponse.registry_scanning_configuration:type_name -> postern.ecr.v1.RegistryScanningConfiguration
+	38, // 22: postern.ecr.v1.RegistryScanningConfiguration.rules:type_name -> postern.ecr.v1.RegistryScanningRule
+	41, // 23: postern.ecr.v1.GetRegistryScanningConfigurationResponse.scanning_configuration:type_name -> postern.ecr.v1.RegistryScanningConfiguration
+	45, // 24: postern.ecr.v1.PutReplicationConfigurationRequest.replication_configuration:type_name -> postern.ecr.v1.ReplicationConfiguration
+	46, // 25: postern.ecr.v1.ReplicationConfiguration.rules:type_name -> postern.ecr.v1.ReplicationRule
+	47, // 26: postern.ecr.v1.ReplicationRule.destinations:type_name -> postern.ecr.v1.ReplicationDestination
+	48, // 27: postern.ecr.v1.ReplicationRule.repository_filters:type_name -> postern.ecr.v1.RepositoryFilter
+	45, // 28: postern.ecr.v1.PutReplicationConfigurationResponse.replication_configuration:type_name -> postern.ecr.v1.ReplicationConfiguration
+	45, // 29: postern.ecr.v1.DescribeRegistryResponse.replication_configuration:type_name -> postern.ecr.v1.ReplicationConfiguration
+	5,  // 30: postern.ecr.v1.ECR.CreateRepository:input_type -> postern.ecr.v1.CreateRepositoryRequest
+	7,  // 31: postern.ecr.v1.ECR.DescribeRepositories:input_type -> postern.ecr.v1.DescribeRepositoriesRequest
+	10, // 32: postern.ecr.v1.ECR.DescribeImages:input_type -> postern.ecr.v1.DescribeImagesRequest
+	13, // 33: postern.ecr.v1.ECR.DeleteRepository:input_type -> postern.ecr.v1.DeleteRepositoryRequest
+	15, // 34: postern.ecr.v1.ECR.PutImageTagMutability:input_type -> postern.ecr.v1.PutImageTagMutabilityRequest
+	17, // 35: postern.ecr.v1.ECR.SetRepositoryPolicy:input_type -> postern.ecr.v1.SetRepositoryPolicyRequest
+	19, // 36: postern.ecr.v1.ECR.GetRepositoryPolicy:input_type -> postern.ecr.v1.GetRepositoryPolicyRequest
+	21, // 37: postern.ecr.v1.ECR.DeleteRepositoryPolicy:input_type -> postern.ecr.v1.DeleteRepositoryPolicyRequest
+	23, // 38: postern.ecr.v1.ECR.PutLifecyclePolicy:input_type -> postern.ecr.v1.PutLifecyclePolicyRequest
+	25, // 39: postern.ecr.v1.ECR.GetLifecyclePolicy:input_type -> postern.ecr.v1.GetLifecyclePolicyRequest
+	27, // 40: postern.ecr.v1.ECR.DeleteLifecyclePolicy:input_type -> postern.ecr.v1.DeleteLifecyclePolicyRequest
+	29, // 41: postern.ecr.v1.ECR.TagResource:input_type -> postern.ecr.v1.TagResourceRequest
+	31, // 42: postern.ecr.v1.ECR.UntagResource:input_type -> postern.ecr.v1.UntagResourceRequest
+	33, // 43: postern.ecr.v1.ECR.ListTagsForResource:input_type -> postern.ecr.v1.ListTagsForResourceRequest
+	35, // 44: postern.ecr.v1.ECR.PutImageScanningConfiguration:input_type -> postern.ecr.v1.PutImageScanningConfigurationRequest
+	37, // 45: postern.ecr.v1.ECR.PutRegistryScanningConfiguration:input_type -> postern.ecr.v1.PutRegistryScanningConfigurationRequest
+	42, // 46: postern.ecr.v1.ECR.GetRegistryScanningConfiguration:input_type -> postern.ecr.v1.GetRegistryScanningConfigurationRequest
+	44, // 47: postern.ecr.v1.ECR.PutReplicationConfiguration:input_type -> postern.ecr.v1.PutReplicationConfigurationRequest
+	50, // 48: postern.ecr.v1.ECR.DescribeRegistry:input_type -> postern.ecr.v1.DescribeRegistryRequest
+	52, // 49: postern.ecr.v1.ECR.PutRegistryPolicy:input_type -> postern.ecr.v1.PutRegistryPolicyRequest
+	54, // 50: postern.ecr.v1.ECR.GetRegistryPolicy:input_type -> postern.ecr.v1.GetRegistryPolicyRequest
+	56, // 51: postern.ecr.v1.ECR.DeleteRegistryPolicy:input_type -> postern.ecr.v1.DeleteRegistryPolicyRequest
+	6,  // 52: postern.ecr.v1.ECR.CreateRepository:output_type -> postern.ecr.v1.CreateRepositoryResponse
+	8,  // 53: postern.ecr.v1.ECR.DescribeRepositories:output_type -> postern.ecr.v1.DescribeRepositoriesResponse
+	12, // 54: postern.ecr.v1.ECR.DescribeImages:output_type -> postern.ecr.v1.DescribeImagesResponse
+	14, // 55: postern.ecr.v1.ECR.DeleteRepository:output_type -> postern.ecr.v1.DeleteRepositoryResponse
+	16, // 56: postern.ecr.v1.ECR.PutImageTagMutability:output_type -> postern.ecr.v1.PutImageTagMutabilityResponse
+	18, // 57: postern.ecr.v1.ECR.SetRepositoryPolicy:output_type -> postern.ecr.v1.SetRepositoryPolicyResponse
+	20, // 58: postern.ecr.v1.ECR.GetRepositoryPolicy:output_type -> postern.ecr.v1.GetRepositoryPolicyResponse
+	22, // 59: postern.ecr.v1.ECR.DeleteRepositoryPolicy:output_type -> postern.ecr.v1.DeleteRepositoryPolicyResponse
+	24, // 60: postern.ecr.v1.ECR.PutLifecyclePolicy:output_type -> postern.ecr.v1.PutLifecyclePolicyResponse
+	26, // 61: postern.ecr.v1.ECR.GetLifecyclePolicy:output_type -> postern.ecr.v1.GetLifecyclePolicyResponse
+	28, // 62: postern.ecr.v1.ECR.DeleteLifecyclePolicy:output_type -> postern.ecr.v1.DeleteLifecyclePolicyResponse
+	30, // 63: postern.ecr.v1.ECR.TagResource:output_type -> postern.ecr.v1.TagResourceResponse
+	32, // 64: postern.ecr.v1.ECR.UntagResource:output_type -> postern.ecr.v1.UntagResourceResponse
+	34, // 65: postern.ecr.v1.ECR.ListTagsForResource:output_type -> postern.ecr.v1.ListTagsForResourceResponse
+	36, // 66: postern.ecr.v1.ECR.PutImageScanningConfiguration:output_type -> postern.ecr.v1.PutImageScanningConfigurationResponse
+	40, // 67: postern.ecr.v1.ECR.PutRegistryScanningConfiguration:output_type -> postern.ecr.v1.PutRegistryScanningConfigurationResponse
+	43, // 68: postern.ecr.v1.ECR.GetRegistryScanningConfiguration:output_type -> postern.ecr.v1.GetRegistryScanningConfigurationResponse
+	49, // 69: postern.ecr.v1.ECR.PutReplicationConfiguration:output_type -> postern.ecr.v1.PutReplicationConfigurationResponse
+	51, // 70: postern.ecr.v1.ECR.DescribeRegistry:output_type -> postern.ecr.v1.DescribeRegistryResponse
+	53, // 71: postern.ecr.v1.ECR.PutRegistryPolicy:output_type -> postern.ecr.v1.PutRegistryPolicyResponse
+	55, // 72: postern.ecr.v1.ECR.GetRegistryPolicy:output_type -> postern.ecr.v1.GetRegistryPolicyResponse
+	57, // 73: postern.ecr.v1.ECR.DeleteRegistryPolicy:output_type -> postern.ecr.v1.DeleteRegistryPolicyResponse
+	52, // [52:74] is the sub-list for method output_type
+	30, // [30:52] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_postern_ecr_v1_ecr_proto_init() }
@@ -3427,10 +3696,9 @@ func file_postern_ecr_v1_ecr_proto_init() {
 	file_postern_ecr_v1_ecr_proto_msgTypes[7].OneofWrappers = []any{}
 	file_postern_ecr_v1_ecr_proto_msgTypes[8].OneofWrappers = []any{}
 	file_postern_ecr_v1_ecr_proto_msgTypes[9].OneofWrappers = []any{}
+	file_postern_ecr_v1_ecr_proto_msgTypes[10].OneofWrappers = []any{}
 	file_postern_ecr_v1_ecr_proto_msgTypes[11].OneofWrappers = []any{}
-	file_postern_ecr_v1_ecr_proto_msgTypes[12].OneofWrappers = []any{}
 	file_postern_ecr_v1_ecr_proto_msgTypes[13].OneofWrappers = []any{}
-	file_postern_ecr_v1_ecr_proto_msgTypes[14].OneofWrappers = []any{}
 	file_postern_ecr_v1_ecr_proto_msgTypes[15].OneofWrappers = []any{}
 	file_postern_ecr_v1_ecr_proto_msgTypes[16].OneofWrappers = []any{}
 	file_postern_ecr_v1_ecr_proto_msgTypes[17].OneofWrappers = []any{}
@@ -3442,29 +3710,33 @@ func file_postern_ecr_v1_ecr_proto_init() {
 	file_postern_ecr_v1_ecr_proto_msgTypes[23].OneofWrappers = []any{}
 	file_postern_ecr_v1_ecr_proto_msgTypes[24].OneofWrappers = []any{}
 	file_postern_ecr_v1_ecr_proto_msgTypes[25].OneofWrappers = []any{}
+	file_postern_ecr_v1_ecr_proto_msgTypes[26].OneofWrappers = []any{}
 	file_postern_ecr_v1_ecr_proto_msgTypes[27].OneofWrappers = []any{}
+	file_postern_ecr_v1_ecr_proto_msgTypes[28].OneofWrappers = []any{}
 	file_postern_ecr_v1_ecr_proto_msgTypes[29].OneofWrappers = []any{}
 	file_postern_ecr_v1_ecr_proto_msgTypes[31].OneofWrappers = []any{}
-	file_postern_ecr_v1_ecr_proto_msgTypes[32].OneofWrappers = []any{}
 	file_postern_ecr_v1_ecr_proto_msgTypes[33].OneofWrappers = []any{}
-	file_postern_ecr_v1_ecr_proto_msgTypes[34].OneofWrappers = []any{}
 	file_postern_ecr_v1_ecr_proto_msgTypes[35].OneofWrappers = []any{}
+	file_postern_ecr_v1_ecr_proto_msgTypes[36].OneofWrappers = []any{}
 	file_postern_ecr_v1_ecr_proto_msgTypes[37].OneofWrappers = []any{}
+	file_postern_ecr_v1_ecr_proto_msgTypes[38].OneofWrappers = []any{}
 	file_postern_ecr_v1_ecr_proto_msgTypes[39].OneofWrappers = []any{}
+	file_postern_ecr_v1_ecr_proto_msgTypes[41].OneofWrappers = []any{}
 	file_postern_ecr_v1_ecr_proto_msgTypes[43].OneofWrappers = []any{}
-	file_postern_ecr_v1_ecr_proto_msgTypes[44].OneofWrappers = []any{}
 	file_postern_ecr_v1_ecr_proto_msgTypes[47].OneofWrappers = []any{}
 	file_postern_ecr_v1_ecr_proto_msgTypes[48].OneofWrappers = []any{}
-	file_postern_ecr_v1_ecr_proto_msgTypes[49].OneofWrappers = []any{}
 	file_postern_ecr_v1_ecr_proto_msgTypes[51].OneofWrappers = []any{}
+	file_postern_ecr_v1_ecr_proto_msgTypes[52].OneofWrappers = []any{}
 	file_postern_ecr_v1_ecr_proto_msgTypes[53].OneofWrappers = []any{}
+	file_postern_ecr_v1_ecr_proto_msgTypes[55].OneofWrappers = []any{}
+	file_postern_ecr_v1_ecr_proto_msgTypes[57].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_ecr_v1_ecr_proto_rawDesc), len(file_postern_ecr_v1_ecr_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   54,
+			NumMessages:   58,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -24,6 +24,7 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	ECR_CreateRepository_FullMethodName                 = "/postern.ecr.v1.ECR/CreateRepository"
 	ECR_DescribeRepositories_FullMethodName             = "/postern.ecr.v1.ECR/DescribeRepositories"
+	ECR_DescribeImages_FullMethodName                   = "/postern.ecr.v1.ECR/DescribeImages"
 	ECR_DeleteRepository_FullMethodName                 = "/postern.ecr.v1.ECR/DeleteRepository"
 	ECR_PutImageTagMutability_FullMethodName            = "/postern.ecr.v1.ECR/PutImageTagMutability"
 	ECR_SetRepositoryPolicy_FullMethodName              = "/postern.ecr.v1.ECR/SetRepositoryPolicy"
@@ -51,6 +52,8 @@ const (
 type ECRClient interface {
 	CreateRepository(ctx context.Context, in *CreateRepositoryRequest, opts ...grpc.CallOption) (*CreateRepositoryResponse, error)
 	DescribeRepositories(ctx context.Context, in *DescribeRepositoriesRequest, opts ...grpc.CallOption) (*DescribeRepositoriesResponse, error)
+	// Only the temporary cluster of `postern check` responds, and only for the images of CDK.
+	DescribeImages(ctx context.Context, in *DescribeImagesRequest, opts ...grpc.CallOption) (*DescribeImagesResponse, error)
 	DeleteRepository(ctx context.Context, in *DeleteRepositoryRequest, opts ...grpc.CallOption) (*DeleteRepositoryResponse, error)
 	PutImageTagMutability(ctx context.Context, in *PutImageTagMutabilityRequest, opts ...grpc.CallOption) (*PutImageTagMutabilityResponse, error)
 	SetRepositoryPolicy(ctx context.Context, in *SetRepositoryPolicyRequest, opts ...grpc.CallOption) (*SetRepositoryPolicyResponse, error)
@@ -94,6 +97,16 @@ func (c *eCRClient) DescribeRepositories(ctx context.Context, in *DescribeReposi
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(DescribeRepositoriesResponse)
 	err := c.cc.Invoke(ctx, ECR_DescribeRepositories_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *eCRClient) DescribeImages(ctx context.Context, in *DescribeImagesRequest, opts ...grpc.CallOption) (*DescribeImagesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DescribeImagesResponse)
+	err := c.cc.Invoke(ctx, ECR_DescribeImages_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -296,6 +309,8 @@ func (c *eCRClient) DeleteRegistryPolicy(ctx context.Context, in *DeleteRegistry
 type ECRServer interface {
 	CreateRepository(context.Context, *CreateRepositoryRequest) (*CreateRepositoryResponse, error)
 	DescribeRepositories(context.Context, *DescribeRepositoriesRequest) (*DescribeRepositoriesResponse, error)
+	// Only the temporary cluster of `postern check` responds, and only for the images of CDK.
+	DescribeImages(context.Context, *DescribeImagesRequest) (*DescribeImagesResponse, error)
 	DeleteRepository(context.Context, *DeleteRepositoryRequest) (*DeleteRepositoryResponse, error)
 	PutImageTagMutability(context.Context, *PutImageTagMutabilityRequest) (*PutImageTagMutabilityResponse, error)
 	SetRepositoryPolicy(context.Context, *SetRepositoryPolicyRequest) (*SetRepositoryPolicyResponse, error)
@@ -330,6 +345,9 @@ func (UnimplementedECRServer) CreateRepository(context.Context, *CreateRepositor
 }
 func (UnimplementedECRServer) DescribeRepositories(context.Context, *DescribeRepositoriesRequest) (*DescribeRepositoriesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DescribeRepositories not implemented")
+}
+func (UnimplementedECRServer) DescribeImages(context.Context, *DescribeImagesRequest) (*DescribeImagesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DescribeImages not implemented")
 }
 func (UnimplementedECRServer) DeleteRepository(context.Context, *DeleteRepositoryRequest) (*DeleteRepositoryResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DeleteRepository not implemented")
@@ -441,6 +459,24 @@ func _ECR_DescribeRepositories_Handler(srv interface{}, ctx context.Context, dec
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(ECRServer).DescribeRepositories(ctx, req.(*DescribeRepositoriesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ECR_DescribeImages_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeImagesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ECRServer).DescribeImages(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ECR_DescribeImages_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ECRServer).DescribeImages(ctx, req.(*DescribeImagesRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -801,6 +837,10 @@ var ECR_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "DescribeRepositories",
 			Handler:    _ECR_DescribeRepositories_Handler,
+		},
+		{
+			MethodName: "DescribeImages",
+			Handler:    _ECR_DescribeImages_Handler,
 		},
 		{
 			MethodName: "DeleteRepository",
