@@ -45,28 +45,29 @@ STAMP = $(patsubst -ldflags=%,%,$(filter -ldflags=%,$(GOFLAGS))) \
 .DEFAULT_GOAL := help
 
 .PHONY: help
-help: ## list the targets
-	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /|/' | awk -F'|' '{printf "  make %-16s %s\n", $$1, $$2}'
+help: ## Everyday: list the targets
+	@for group in Everyday Tests Measurements Releases; do echo "$$group"; \
+		sed -nE "s/^([a-z-]+):.*## $$group: /\1|/p" $(MAKEFILE_LIST) | awk -F'|' '{printf "  make %-20s %s\n", $$1, $$2}'; done
 
 # `build` and `install` share their flags, so that each reuses the packages that the other has compiled.
 BUILD_FLAGS = $(FAST_TOOLS) -ldflags "$(STAMP)"
 
 .PHONY: build
-build: ## bin/postern
+build: ## Everyday: bin/postern
 	@test -e bin/postern || echo "building bin/postern: the first time this takes some minutes"
 	$(GO) build $(BUILD_FLAGS) -o bin/postern ./cmd/postern
 
 .PHONY: install
-install: ## install postern in GOBIN, or else in GOPATH/bin
+install: ## Everyday: install postern in GOBIN, or else in GOPATH/bin
 	$(GO) install $(BUILD_FLAGS) ./cmd/postern
 	@echo "installed $$($(GO) list -find -f '{{.Target}}' ./cmd/postern)"
 
 .PHONY: demo
-demo: build ## a private API works, breaks and recovers on a temporary cluster
+demo: build ## Everyday: a private API works, breaks and recovers on a temporary cluster
 	./bin/postern demo
 
 .PHONY: dev
-dev: build ## a cluster on loopback for AWS clients
+dev: build ## Everyday: a cluster on loopback for AWS clients
 	./bin/postern dev
 
 # The packages under test/ that `make test` runs. The others are suites that take minutes or drive
@@ -82,7 +83,7 @@ JOBS ?= $(shell cores=$$(getconf _NPROCESSORS_ONLN); echo $$((cores > 6 ? cores 
 
 # `make lint` runs go vet, which would add a third to the time here.
 .PHONY: test
-test: ## the unit tests and one cluster of real processes; needs only Go
+test: ## Everyday: the unit tests and one cluster of real processes; needs only Go
 	@echo "go test -short: the first time this takes some minutes"
 	@$(GO) test $(FAST_TOOLS) -p $(JOBS) -short -vet=off -timeout 15m $(TESTFLAGS) $(QUICK)
 
@@ -97,16 +98,16 @@ EXCEPT ?=
 
 # -count=1 keeps go test from reusing a result, because it does not know that a suite depends on the binary.
 .PHONY: test-slow
-test-slow: ## the tests that `make test` leaves out; SLOW=./test/procs runs one package
+test-slow: ## Tests: the tests that `make test` leaves out; SLOW=./test/procs runs one package
 	$(GO) build $(FAST_TOOLS) -ldflags='-s -w' -o bin/test/ ./cmd/postern ./test/slowonly
 	@POSTERN_TEST_BINARY="$(CURDIR)/bin/test/postern" $(GO) test $(FAST_TOOLS) -p 3 -count=1 -vet=off -timeout 30m \
 		-exec "'$(CURDIR)/bin/test/slowonly' '$(CURDIR)/test'" $(TESTFLAGS) $(filter-out $(EXCEPT),$(SLOW))
 
 .PHONY: test-all
-test-all: test test-slow ## every test
+test-all: test test-slow ## Tests: every test
 
 .PHONY: test-one-address
-test-one-address: ## `make test` where 127.0.0.1 is the only address on loopback, and without root
+test-one-address: ## Tests: `make test` where 127.0.0.1 is the only address on loopback, and without root
 	./test/hosts/one-address $(MAKE) test
 
 # The race detector needs its own build of every package, so it runs only where it can find something: in packages
@@ -118,57 +119,57 @@ CONCURRENT = $(shell git grep -lE '^\s+go [a-z]|\.Go\b|AfterFunc|RunParallel|htt
 	grep -vxE '$(RACE_EXCLUDED)|proto/.*')
 
 .PHONY: race
-race: ## the quick tests of concurrent packages, under the race detector
+race: ## Tests: the quick tests of concurrent packages, under the race detector
 	CGO_ENABLED=1 $(GO) test -race -short -timeout 25m $(addprefix ./,$(CONCURRENT)) ./test/network
 
 .PHONY: screenshots
-screenshots: ## the pictures in README and the manual, taken while tests use the console; needs Chromium
-	$(GO) test -count=1 -run 'TestPrivateFlow|TestNetworkMap|TestEveryPage|TestOverview' ./test/console -screenshots $(CURDIR)/docs
+screenshots: ## Releases: the pictures in README and the manual, taken while tests use the console; needs Chromium
+	$(GO) test -count=1 -run 'TestPrivateFlow|TestNetworkMap|TestEveryPage|TestOverview|TestClusterPicture' ./test/console -screenshots $(CURDIR)/docs
 
 .PHONY: chart
-chart: ## the staleness chart in README, measured on a real cluster; needs the AWS CLI
+chart: ## Releases: the staleness chart in README, measured on a real cluster; needs the AWS CLI
 	$(GO) test -count=1 -run TestStalenessPage ./test/readme -chart $(CURDIR)/docs/staleness.svg
 
 .PHONY: conformance
-conformance: ## replay AWS's recorded answers through the Go SDK and print the score
+conformance: ## Tests: replay AWS's recorded answers through the Go SDK and print the score
 	$(GO) test -count=1 -v -timeout 15m -run TestRecorded ./test/conformance
 
 .PHONY: reference
-reference: ## DOCUMENTS generated policies through engine and reference evaluator, 8 requests each
+reference: ## Tests: DOCUMENTS generated policies through engine and reference evaluator, 8 requests each
 	$(GO) test -count=1 -v -timeout 0 -run TestAgainstReference ./dataplane/policy -documents $(DOCUMENTS)
 
 .PHONY: mutants
-mutants: ## check that the guarantee checkers find deliberate bugs; MUTANTS="-only ttl" runs some of them
+mutants: ## Tests: check that the guarantee checkers find deliberate bugs; MUTANTS="-only ttl" runs some of them
 	$(GO) test -count=1 -run TestOverlay ./test/mutants -patched $(CURDIR)/bin/_mutants
 	$(GO) build -overlay bin/_mutants/overlay.json -o bin/postern-mutant ./cmd/postern
 	$(GO) test -overlay bin/_mutants/overlay.json -c -o bin/nodes-mutant ./controlplane/cluster
 	$(GO) test -overlay bin/_mutants/overlay.json -count=1 -v -timeout 20m -run 'TestMutants' ./test/mutants -mutants $(CURDIR)/bin/postern-mutant -nodes $(CURDIR)/bin/nodes-mutant $(MUTANTS)
 
 .PHONY: search
-search: ## search the real Raft for lost writes and stuck clusters, in 25,000 fresh schedules; SEARCH="-schedules 500" is shorter
+search: ## Tests: search the real Raft for lost writes and stuck clusters, in 25,000 fresh schedules; SEARCH="-schedules 500" is shorter
 	$(GO) test -c -o bin/search.test ./controlplane/cluster/search
 	bin/search.test -test.v -test.run 'TestSearch|TestReplay' -fresh -schedules 25000 $(SEARCH)
 
 .PHONY: search-mutants
-search-mutants: ## check that the search finds five planted faults, and print the schedules needed
+search-mutants: ## Tests: check that the search finds five planted faults, and print the schedules needed
 	$(GO) test -count=1 -run TestOverlay ./test/mutants -patched $(CURDIR)/bin/_mutants
 	$(GO) test -overlay bin/_mutants/overlay.json -c -o bin/search-mutant.test ./controlplane/cluster/search
 	$(GO) test -count=1 -v -timeout 100m -run TestSearchFindsMutants ./test/mutants -search $(CURDIR)/bin/search-mutant.test
 
 .PHONY: agreement
-agreement: ## 5,000 explanations beside real requests, then dry runs that lack a step; AGREEMENT="-seed 7" repeats a run
+agreement: ## Tests: 5,000 explanations beside real requests, then dry runs that lack a step; AGREEMENT="-seed 7" repeats a run
 	$(GO) test -count=1 -v -timeout 60m ./test/agreement -comparisons 5000 -remove-steps $(AGREEMENT)
 
 .PHONY: sweeps
-sweeps: ## sweep 100 generated applications, half of them with one planted weakness; SWEEPS="-seed 7 -applications 1" repeats one
+sweeps: ## Tests: sweep 100 generated applications, half of them with one planted weakness; SWEEPS="-seed 7 -applications 1" repeats one
 	$(GO) test -count=1 -v -timeout 3h -run TestGeneratedApplications ./test/examples -applications 100 $(SWEEPS)
 
 .PHONY: chaos
-chaos: build ## all experiments on real processes, some minutes; CHAOS="-sim 1" simulates them, CHAOS="-only disk" runs some of them
+chaos: build ## Tests: all experiments on real processes, some minutes; CHAOS="-sim 1" simulates them, CHAOS="-only disk" runs some of them
 	$(GO) test -count=1 -v -timeout 60m -run TestLibrary ./chaos -library $(CURDIR)/bin/postern $(CHAOS)
 
 .PHONY: calibrate
-calibrate: ## the lab's figures, real and simulated, beside an independent client's; CALIBRATE="-only disk" runs some cases
+calibrate: ## Measurements: the lab's figures, real and simulated, beside an independent client's; CALIBRATE="-only disk" runs some cases
 	$(GO) test -count=1 -v -timeout 30m -run TestCalibrate ./test/calibrate -real $(CALIBRATE)
 
 # RELEASED holds the image and the chart of the latest recorded release.
@@ -184,53 +185,53 @@ bin/released/%/image.tar:
 	rm -rf $(@D)/_tree
 
 .PHONY: kubernetes
-kubernetes: $(RELEASED)/image.tar ## the Helm chart under load, on a real Kubernetes in its own namespaces; needs root and .ci/install-kubernetes
+kubernetes: $(RELEASED)/image.tar ## Tests: the Helm chart under load, on a real Kubernetes in its own namespaces; needs root and .ci/install-kubernetes
 	$(MAKE) packages PLATFORMS=linux/amd64 PROFILE=off
 	$(GO) test -c -o bin/kubernetes.test ./test/kubernetes
 	test/hosts/kubernetes bin/kubernetes.test -test.v -test.timeout 25m -released $(RELEASED) -image bin/packages/*.image.tar
 
 .PHONY: upgrades
-upgrades: ## build each earlier release, and upgrade a cluster of it under load; `make test-slow` does so for the latest
+upgrades: ## Tests: build each earlier release, and upgrade a cluster of it under load; `make test-slow` does so for the latest
 	$(GO) test -count=1 -timeout 60m -run 'TestUpgrade|TestSecretsAreSealed' ./test/release -earlier-releases
 
 .PHONY: procs
-procs: ## tests that start, pause and kill real processes
+procs: ## Tests: tests that start, pause and kill real processes
 	$(GO) test -count=1 -v -timeout 15m ./test/procs
 
 .PHONY: bench
-bench: ## benchmarks of speed and size, each beside its baseline
+bench: ## Measurements: benchmarks of speed and size, each beside its baseline
 	$(GO) test -run '^$$' -bench . -benchtime $(BENCHTIME) $(BENCHFLAGS) -timeout 30m ./test/bench
 
 .PHONY: bench-edge
-bench-edge: ## an edge beside a bare server, and signed requests beside unsigned ones
+bench-edge: ## Measurements: an edge beside a bare server, and signed requests beside unsigned ones
 	$(GO) test -run '^$$' -bench Edge -benchtime $(BENCHTIME) ./test/bench
 
 .PHONY: bench-policy
-bench-policy: ## the policy engine beside hand-written Go and other engines, about four minutes
+bench-policy: ## Measurements: the policy engine beside hand-written Go and other engines, about four minutes
 	cd test/bench/policy && $(GO) run . $(BENCHPOLICY)
 
 .PHONY: bench-policy-search
-bench-policy-search: ## the slowest decisions among generated policies and AWS's managed policies
+bench-policy-search: ## Measurements: the slowest decisions among generated policies and AWS's managed policies
 	$(GO) run ./test/bench/policysearch $(POLICYSEARCH)
 
 .PHONY: bench-dns
-bench-dns: ## the authorities beside CoreDNS, Knot and a bare server, and simulations, about three minutes; needs dnsperf
+bench-dns: ## Measurements: the authorities beside CoreDNS, Knot and a bare server, and simulations, about three minutes; needs dnsperf
 	cd test/bench/dns && $(GO) run . $(BENCHDNS)
 	$(GO) test -run '^$$' -bench Run -benchtime 3x ./dnsprop/simulate
 
 .PHONY: bench-cluster
-bench-cluster: ## three nodes beside etcd and go-control-plane, some minutes; BENCHCLUSTER="-only writes -rounds 1" is a short run
+bench-cluster: ## Measurements: three nodes beside etcd and go-control-plane, some minutes; BENCHCLUSTER="-only writes -rounds 1" is a short run
 	cd test/bench/cluster && $(GO) run . $(BENCHCLUSTER)
 
 .PHONY: bench-load
-bench-load: ## `postern api bench` beside vegeta, on a healthy and on a stalled edge; needs python3
+bench-load: ## Measurements: `postern api bench` beside vegeta, on a healthy and on a stalled edge; needs python3
 	$(GO) build -o bin/postern ./cmd/postern
 	GOBIN=$(abspath $(TOOLS)) $(GO) install github.com/tsenart/vegeta/v12@v12.12.0
 	test/bench/load/compare.sh bin/postern $(TOOLS)/vegeta
 
 # The comparisons with other products also check that both sides give the same answers.
 .PHONY: pre-release
-pre-release: ## what CI leaves out: fuzzing, the benchmarks and the comparisons with other products
+pre-release: ## Releases: what CI leaves out: fuzzing, the benchmarks and the comparisons with other products
 	$(MAKE) fuzz FUZZTIME=10s
 	$(MAKE) reference
 	$(MAKE) agreement
@@ -250,7 +251,7 @@ pre-release: ## what CI leaves out: fuzzing, the benchmarks and the comparisons 
 	$(MAKE) bench-load
 
 .PHONY: fuzz
-fuzz: ## every fuzz target for FUZZTIME
+fuzz: ## Tests: every fuzz target for FUZZTIME
 	./test/fuzz.sh $(FUZZTIME)
 
 $(TOOLS)/buf: tools/proto/go.mod tools/proto/go.sum
@@ -266,20 +267,20 @@ $(TOOLS)/nfpm: tools/packages/go.mod tools/packages/go.sum
 PROFILE ?= deploy/packages/edge.pgo
 
 .PHONY: packages
-packages: $(TOOLS)/nfpm ## the archives and packages of a release, in bin/packages; PLATFORMS="linux/amd64" builds fewer
+packages: $(TOOLS)/nfpm ## Releases: the archives and packages of a release, in bin/packages; PLATFORMS="linux/amd64" builds fewer
 	BUILD_COMMIT=$(BUILD_COMMIT) PROFILE=$(PROFILE) SOURCE_DATE_EPOCH=$${SOURCE_DATE_EPOCH:-$$(git log -1 --format=%ct)} \
 		$(GO) run ./deploy/packages
 
 # -trimpath keeps this machine's directories out of the profile.
 .PHONY: profile
 profile: export GOFLAGS += -trimpath
-profile: ## renew the CPU profile with which `make packages` optimizes the binary
+profile: ## Releases: renew the CPU profile with which `make packages` optimizes the binary
 	mkdir -p bin/profile
 	POSTERN_BENCH_PROFILE=$(CURDIR)/bin/profile $(GO) test -run '^$$' -bench EdgeProxied -benchtime 10s ./test/bench
 	$(GO) tool pprof -proto -output $(PROFILE) bin/profile/BenchmarkEdgeProxied.pprof
 
 .PHONY: bench-profile
-bench-profile: ## a proxied request beside HAProxy, without and with that profile; the builds take some minutes
+bench-profile: ## Measurements: a proxied request beside HAProxy, without and with that profile; the builds take some minutes
 	$(GO) test -c -o bin/bench.test ./test/bench
 	cd test/bench && for round in 1 2 3; do for pgo in off $(CURDIR)/$(PROFILE); do \
 		echo "round $$round, profile $$pgo"; \
@@ -287,26 +288,26 @@ bench-profile: ## a proxied request beside HAProxy, without and with that profil
 	done; done
 
 .PHONY: generate
-generate: $(TOOLS)/buf ## generate Go code from proto/, with the pinned plugins
+generate: $(TOOLS)/buf ## Everyday: generate Go code from proto/, with the pinned plugins
 	$(TOOLS)/buf generate
 
 .PHONY: check
-check: check-generated check-tidy lint vet-systems test ## the cheap stages of CI, to run before each commit
+check: check-generated check-tidy lint vet-systems test ## Everyday: the cheap stages of CI, to run before each commit
 
 .PHONY: check-generated
-check-generated: generate ## check that the committed Go files in proto/ are current
+check-generated: generate ## Tests: check that the committed Go files in proto/ are current
 	git diff --exit-code -- 'proto/*.go'
 	test -z "$$(git ls-files --others --exclude-standard -- 'proto/*.go')"
 
 .PHONY: check-tidy
-check-tidy: ## check that go.mod and go.sum are tidy
+check-tidy: ## Tests: check that go.mod and go.sum are tidy
 	$(GO) mod tidy -diff
 	cd test/bench/policy && $(GO) mod tidy -diff
 	cd test/bench/dns && $(GO) mod tidy -diff
 	cd test/bench/cluster && $(GO) mod tidy -diff
 
 .PHONY: lint
-lint: $(TOOLS)/golangci-lint $(TOOLS)/buf ## gofmt, golangci-lint (go vet is one of its linters) and buf lint
+lint: $(TOOLS)/golangci-lint $(TOOLS)/buf ## Everyday: gofmt, golangci-lint (go vet is one of its linters) and buf lint
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "not gofmt'ed:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
 	$(TOOLS)/golangci-lint run ./...
 	cd test/bench/policy && ../../../$(TOOLS)/golangci-lint run ./...
@@ -316,13 +317,13 @@ lint: $(TOOLS)/golangci-lint $(TOOLS)/buf ## gofmt, golangci-lint (go vet is one
 	$(TOOLS)/buf format --diff --exit-code proto
 
 .PHONY: vet-systems
-vet-systems: ## type-check all code and tests for macOS and Windows
+vet-systems: ## Tests: type-check all code and tests for macOS and Windows
 	$(GO) test -count=1 -timeout 0 ./test/systems -systems darwin,windows
 
 .PHONY: release
-release: $(TOOLS)/buf ## record COMMIT as a release that later versions are compared with
+release: $(TOOLS)/buf ## Releases: record COMMIT as a release that later versions are compared with
 	$(GO) test -count=1 -v -timeout 30m -run TestRecord ./test/release -commit $(or $(COMMIT),HEAD)
 
 .PHONY: clean
-clean: ## remove what was built
+clean: ## Everyday: remove what was built
 	rm -rf bin .tools

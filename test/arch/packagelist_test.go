@@ -15,7 +15,7 @@ import (
 var update = flag.Bool("update", false, "rewrite the package list in the manual")
 
 const (
-	architecturePage = "../../docs/internals/architecture.md"
+	packagesPage     = "../../docs/internals/packages.md"
 	updateCommand    = "go test ./test/arch -run TestPackageList -update"
 	packageListStart = "<!-- Generated from package comments by: " + updateCommand + " -->\n"
 	packageListEnd   = "<!-- End of the generated list. -->\n"
@@ -24,21 +24,21 @@ const (
 // listedDirectories are the directories whose immediate packages appear in the manual.
 var listedDirectories = []string{"controlplane", "controlplane/api", "controlplane/diagnose", "dataplane", "dnsprop"}
 
-// TestPackageList checks that the architecture page describes each core package with the first sentence of its comment.
+// TestPackageList checks that the manual describes each core package with the first sentence of its comment.
 func TestPackageList(t *testing.T) {
-	page, err := os.ReadFile(architecturePage)
+	page, err := os.ReadFile(packagesPage)
 	if err != nil {
 		t.Fatal(err)
 	}
 	before, rest, hasStart := strings.Cut(string(page), packageListStart)
 	got, after, hasEnd := strings.Cut(rest, packageListEnd)
 	if !hasStart || !hasEnd {
-		t.Fatalf("%s must contain %q and then %q", architecturePage, packageListStart, packageListEnd)
+		t.Fatalf("%s must contain %q and then %q", packagesPage, packageListStart, packageListEnd)
 	}
 	want := formatPackageList(t, packages(t))
 	if *update {
 		updated := before + packageListStart + want + packageListEnd + after
-		if err := os.WriteFile(architecturePage, []byte(updated), 0o600); err != nil {
+		if err := os.WriteFile(packagesPage, []byte(updated), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		return

@@ -21,7 +21,8 @@ type block struct {
 	section string
 	// info is the text after the fence. Its first word is the language. The second
 	// says what the test does with the block: "run" executes it, "output" compares
-	// it with the output of the block before it, and any other word is the name of
+	// it with the output of the block before it, "excerpt" looks for its lines there,
+	// and any other word is the name of
 	// the file to write.
 	info string
 	text string
@@ -103,6 +104,13 @@ func (p page) execute(t *testing.T) (ran, compared int) {
 			if printed != b.text {
 				t.Errorf("%s:%d: the page says\n%swhat was printed is\n%s", p.name, b.line, b.text, printed)
 			}
+		case what == "excerpt":
+			compared++
+			for line := range strings.Lines(b.text) {
+				if !excerptPattern(line).MatchString(printed) {
+					t.Errorf("%s:%d: the page says\n%swhat was printed is\n%s", p.name, b.line, line, printed)
+				}
+			}
 		case !p.all:
 		case what == "":
 			t.Errorf("%s:%d: a block that nothing checks", p.name, b.line)
@@ -113,6 +121,30 @@ func (p page) execute(t *testing.T) (ran, compared int) {
 		}
 	}
 	return ran, compared
+}
+
+// excerptPattern matches a line up to its ellipsis, with any spacing and any times.
+func excerptPattern(line string) *regexp.Regexp {
+	line, _, _ = strings.Cut(line, "…")
+	words := strings.Fields(regexp.QuoteMeta(line))
+	for i, word := range words {
+		if simulatedTime.MatchString(word) {
+			words[i] = `\S+`
+		}
+	}
+	return regexp.MustCompile(strings.Join(words, " +"))
+}
+
+var simulatedTime = regexp.MustCompile(`^[^a-z]*\dm?s\W*$`)
+
+func TestCurvesGuide(t *testing.T) {
+	if testing.Short() {
+		t.Skip("27 simulations are not for -short")
+	}
+	ran, compared := page{name: "guides/curves.md", all: true, says: true, dir: t.TempDir()}.execute(t)
+	if ran < 2 || compared < 2 {
+		t.Errorf("only %d blocks were run and %d outputs compared", ran, compared)
+	}
 }
 
 // TestPolicyPage executes every block of docs/reference/policy.md.
