@@ -123,7 +123,10 @@ func (l *Load) clientsOf(m Member) (all []client) {
 		followEvery := max(lookupInterval, l.sampleInterval())
 		all = append(all,
 			client{name: "follower-" + name, do: follower.lookUpOldest, every: followEvery, delay: phase, keepsPhase: true},
-			client{name: "scanner-" + name, do: follower.lookUpInTurn, every: lookupInterval, delay: phase + lookupInterval/2, keepsPhase: true},
+			client{
+				name: "scanner-" + name, do: follower.lookUpInTurn,
+				every: lookupInterval, delay: phase + lookupInterval/2, keepsPhase: true,
+			},
 		)
 	}
 	return all

@@ -44,7 +44,8 @@ func TestReadingsOfFaults(t *testing.T) {
 		return measure.ServiceEffect{Recovery: measure.Recovery{State: state, Time: seconds * second}}
 	}
 	quick, slow := after(measure.Recovered, 1), after(measure.Recovered, 3)
-	background, incomplete, failing := slow, slow, after(measure.RecoveryUnknown, 0)
+	background, incomplete := slow, slow
+	failing := after(measure.RecoveryUnknown, 0)
 	background.Recovery.IsBackground = true
 	incomplete.IsIncomplete = true
 	failed := &measure.Latency{Time: 5 * second, IsFailure: true}

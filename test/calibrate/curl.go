@@ -15,7 +15,9 @@ import (
 
 // curlLoop starts curl for each number that it reads, and prints that number with the result. Loading the system's
 // certificates would take longer than the request.
-const curlLoop = `while read -r n; do curl -s -o /dev/null -m 5 --cacert "$1" -w "$n %{exitcode} %{http_code} %{time_total}\n" "$0" & done; wait`
+const curlLoop = `while read -r n; do
+	curl -s -o /dev/null -m 5 --cacert "$1" -w "$n %{exitcode} %{http_code} %{time_total}\n" "$0" &
+done; wait`
 
 // curl is a shell under `postern vpc exec`.
 type curl struct {

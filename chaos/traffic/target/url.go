@@ -206,7 +206,9 @@ func addressesOf(answer *adminv1.ExplainConnectionResponse, port uint16) []netip
 }
 
 // addEdgesAt adds the edges that serve those of the addresses that belong to the caller's endpoints for APIs.
-func addEdgesAt(ctx context.Context, ec2 ec2v1.EC2Client, addresses []netip.AddrPort, edges []*adminv1.Place, config *traffic.Config) error {
+func addEdgesAt(
+	ctx context.Context, ec2 ec2v1.EC2Client, addresses []netip.AddrPort, edges []*adminv1.Place, config *traffic.Config,
+) error {
 	endpoints, err := apiEndpoints(ctx, ec2)
 	if err != nil || len(endpoints) == 0 {
 		return err
