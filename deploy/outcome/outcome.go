@@ -82,7 +82,7 @@ func (d *Deployment) ofLoggingRole() []projectcheck.Omission {
 	for stage := range d.View.All(statev1.Type_TYPE_STAGE) {
 		if apigateway.LacksLoggingRole(d.View, stage) {
 			return []projectcheck.Omission{{
-				Subject:     "AWS::ApiGateway::Account",
+				Subject:     "the account's CloudWatch Logs role",
 				Cause:       "A stage writes logs, so AWS deploys it only if the account already has a CloudWatch Logs role.",
 				IsBystander: true,
 			}}
