@@ -138,6 +138,12 @@ func addGiven(q, given *policy.Query) {
 // each measured with all of these requests.
 func (c *Config) generateRequests() (all []*policy.Query, err error) {
 	options := c.Binding.searchOptions()
+	if options.Under == "" && (options.Given == nil || options.Given.Resource == "") {
+		// The requests for a source must go to the API of the deployed policy that it is compared with.
+		for _, f := range c.Policies[1:] {
+			options.Under = cmp.Or(options.Under, diff.DeployedAPI(c.Policies[0].doc, f.doc))
+		}
+	}
 	for _, f := range c.Policies {
 		queries, unreached, err := reach(f, options, c.Policies...)
 		switch {

@@ -312,6 +312,9 @@ func (v *validator) checkResource(s *statement) {
 		case e.text == "*":
 			everything = true
 			continue
+		case strings.HasPrefix(e.text, "${") && !isCompleteARNPattern(e.text):
+			v.addProblem(at, e.offset, "%q is not a resource; if Terraform or CloudFormation substitutes it, write its value", e.text)
+			continue
 		case v.kind == IdentityPolicy && isShortFormResource(e.text):
 			v.addProblem(at, e.offset, "%q: an identity policy is not attached to an API; write the full ARN", e.text)
 			continue

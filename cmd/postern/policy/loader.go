@@ -24,6 +24,9 @@ const (
 // hclStart matches the lines with which Terraform writes a policy.
 var hclStart = pattern.Lazy(`(?m)^\s*((\w+\s*=\s*)?(jsonencode\(|<<)|(resource|data)\s+"|statement\s*\{|\{?\s*"?(Version|Statement)"?\s*=)`)
 
+// unquotedExpression matches a value that Terraform's templatefile substitutes.
+var unquotedExpression = pattern.Lazy(`"\s*:\s*\$\{`)
+
 var yamlStart = pattern.Lazy(`(?m)^Statement:`)
 
 // policyText is the JSON of a policy.
@@ -58,6 +61,8 @@ func findPolicy(text []byte) (policyText, error) {
 	}
 	isJSON := bytes.HasPrefix(bytes.TrimSpace(text), []byte("{"))
 	switch {
+	case isJSON && !json.Valid(text) && unquotedExpression().Match(text):
+		return policyText{}, errors.New("this is a Terraform template, not a policy: " + fromTerraform)
 	case root.Get("Statement") != nil:
 		found, err := embeddedPolicy(root)
 		if isJSON {
