@@ -51,7 +51,7 @@ func (e Effect) describe() (text string, wasNoticed bool) {
 		switch said := s.describeDamage(); {
 		case said != "":
 			sentences = append(sentences, said+s.describeLateRecovery(e))
-		case s.IsIncomplete || s.Recovery.State == RecoveryUnknown:
+		case s.IsIncomplete || s.Recovery.State == RecoveryUnknown || s.wasSlowAlready():
 			unknown = append(unknown, s.Label)
 		case s.describeStaleness() != "":
 			// A place that does not respond looks stale too, so only this case mentions the staleness.
@@ -71,6 +71,13 @@ func (e Effect) describe() (text string, wasNoticed bool) {
 		sentences = append(sentences, wording.Capitalized(wording.List(unaffected))+" were not affected.")
 	}
 	return strings.Join(sentences, " "), wasNoticed
+}
+
+// wasSlowAlready reports whether requests that seem unaffected became much faster after the fault. Their slowness before the
+// fault may then hide its effect.
+func (s ServiceEffect) wasSlowAlready() bool {
+	after := s.Periods[experiment.PeriodAfter].P50
+	return after != nil && s.damage.median > 2*time.Duration(after.Time)+slowMargin
 }
 
 func (s ServiceEffect) describeDamage() string {

@@ -50,7 +50,8 @@ func damageOf(f Fault, r Recovery, all []calls.Sample) (d damage) {
 	}
 	// A higher latency or scattered errors cause short pauses too.
 	pause := time.Duration(microseconds(longestPause(w, all)))
-	if d.failed+d.slow > 0 && pause > d.median*3/2+time.Duration(r.Resolution) && pause > time.Duration(r.Time)/2 {
+	wasAffected := r.State != Unaffected && d.failed+d.slow > 0
+	if wasAffected && pause > d.median*3/2+time.Duration(r.Resolution) && pause > time.Duration(r.Time)/2 {
 		d.stopped = pause
 	}
 	return d

@@ -252,3 +252,10 @@ func TestTableOmitsEmptyColumns(t *testing.T) {
 		t.Errorf("got %v, want %v", heading, want)
 	}
 }
+
+func TestEarlierSlownessIsNoProofOfNoEffect(t *testing.T) {
+	got := record(slowed(0, 10_000, 400)).Summary([]Step{step(5, 10)}).Answer()
+	if want := "The effect on your requests could not be measured."; !slices.Equal(got, []string{want}) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -96,7 +96,11 @@ func (s *Summary) DifferenceTable() [][]string {
 		if d.Change == Same {
 			change += ", within " + d.Unit.Format(d.Resolution)
 		}
-		table = append(table, []string{name, d.format(d.Baseline), d.format(d.Median), d.describeInterval(), change})
+		now := d.format(d.Median)
+		if d.isOpen {
+			now = ">" + now
+		}
+		table = append(table, []string{name, d.format(d.Baseline), now, d.describeInterval(), change})
 	}
 	return table
 }

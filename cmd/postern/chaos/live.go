@@ -125,7 +125,7 @@ func describe(now chaos.Now) string {
 	} else {
 		parts = append(parts, "no leader")
 	}
-	parts = append(parts, fmt.Sprintf("%d of %s failed", now.Failed, cli.Counted(now.Calls, "call")))
+	parts = append(parts, fmt.Sprintf("%d of %s failed", now.Failed, cli.Counted(now.Calls, "recent call")))
 	if f := now.Outcome.Findings; len(f) > 0 && f[0].Kind == "hypothesis" {
 		state := f[0].Result.Word()
 		if f[0].Result == verdict.Held {

@@ -13,7 +13,7 @@ import (
 func TestLive(t *testing.T) {
 	now := chaos.Now{Left: 12400 * time.Millisecond, Leader: "n2", Calls: 240, Failed: 3}
 	now.Outcome.Findings = []verdict.Finding{{Kind: "hypothesis", Name: "Orders are answered", Result: verdict.Held}}
-	if got, want := describe(now), `about 12s left · n2 leads · 3 of 240 calls failed · holds: "Orders are answered"`; got != want {
+	if got, want := describe(now), `about 12s left · n2 leads · 3 of 240 recent calls failed · holds: "Orders are answered"`; got != want {
 		t.Errorf("%s\nwant\n%s", got, want)
 	}
 

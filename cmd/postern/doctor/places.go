@@ -30,7 +30,7 @@ func places(ctx context.Context, client adminv1.AdminClient, s *adminv1.StatusRe
 			continue
 		}
 		if known.State == condition.Degraded {
-			all = append(all, problem(name, p.GetReason(), "the reason says what it lacks; its log says more"))
+			all = append(all, problem(name, p.GetReason(), "repair the cause on its machine; its log has the details"))
 		}
 		switch o, found := evidence.Obstacle(p, s.GetIndex()); {
 		case !found:
