@@ -127,18 +127,22 @@ func TestFaults(t *testing.T) {
 		c.wait(t, version)
 	})
 
-	// Commit times come from the leader's clock.
+	// Commit times come from the clocks of most nodes, which the leader learns with its next pings.
 	t.Run("clock", func(t *testing.T) {
 		c.fault(t, strings.Fields("clock nodes jump +1h")...)
 		var made struct {
 			CreatedDate float64 `json:"createdDate"`
 		}
-		if _, err := tenant.AWS(t.Context(), http.DefaultClient, c.addresses.API, "POST", "/restapis", map[string]string{"name": "later"}, &made); err != nil {
-			t.Fatal(err)
-		}
-		if ahead := time.Until(time.Unix(int64(made.CreatedDate), 0)); ahead < 50*time.Minute {
-			t.Errorf("an API was made %v ahead, with a clock that is 1h ahead", ahead)
-		}
+		eventually(t, "a write with the new time", func() error {
+			api := map[string]string{"name": "later"}
+			if _, err := tenant.AWS(t.Context(), http.DefaultClient, c.addresses.API, "POST", "/restapis", api, &made); err != nil {
+				t.Fatal(err)
+			}
+			if ahead := time.Until(time.Unix(int64(made.CreatedDate), 0)); ahead < 50*time.Minute {
+				return fmt.Errorf("an API was made %v ahead, with clocks that are 1h ahead", ahead)
+			}
+			return nil
+		})
 		c.heals(t)
 	})
 
