@@ -5,12 +5,14 @@ import (
 	"context"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/machine"
+	"github.com/posternhq/postern/internal/sched"
 )
 
 // machineSampleInterval is the interval between two measurements, which are very cheap.
@@ -30,18 +32,16 @@ func recordMachineLoad(ctx context.Context, record *history.Recorder) {
 	}
 	busy, all := readCPUTicks()
 	for {
-		// A fixed interval would keep step with the load, and meet the same burst of work in every sample.
-		select {
-		case <-ctx.Done():
+		runnable, known := medianRunnable(ctx, machine.RunnablePerCPU)
+		if ctx.Err() != nil {
 			return
-		case <-time.After(machineSampleInterval*3/4 + rand.N(machineSampleInterval/2)):
 		}
 		nowBusy, nowAll := readCPUTicks()
 		if nowAll > all {
 			say(history.Busy, 100*float64(nowBusy-busy)/float64(nowAll-all))
 		}
 		busy, all = nowBusy, nowAll
-		if runnable, known := machine.RunnablePerCPU(); known {
+		if known {
 			say(history.Load, runnable)
 		}
 		began := time.Now()
@@ -49,6 +49,23 @@ func recordMachineLoad(ctx context.Context, record *history.Recorder) {
 			say(history.Sync, float64(time.Since(began).Microseconds())/1000)
 		}
 	}
+}
+
+// medianRunnable spends about one interval on several readings. A write wakes all processes for a moment, so a single reading
+// can be high on a machine that is mostly idle.
+func medianRunnable(ctx context.Context, read func() (float64, bool)) (median float64, known bool) {
+	const count = 7
+	const pause = machineSampleInterval / count
+	readings := make([]float64, count)
+	for i := range readings {
+		// A fixed pause would keep step with the load, and meet the same burst of work every time.
+		if !sched.Sleep(ctx, pause/2+rand.N(pause)) {
+			return 0, false
+		}
+		readings[i], known = read()
+	}
+	slices.Sort(readings)
+	return readings[count/2], known
 }
 
 // readCPUTicks returns the busy ticks and the total ticks of all CPUs.
