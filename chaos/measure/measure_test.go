@@ -69,6 +69,16 @@ func slowed(from, to, extraMs int64) func(int64) response {
 	}
 }
 
+// partlySlowed delays one request in every period.
+func partlySlowed(from, to, period int64) func(int64) response {
+	return func(ms int64) (r response) {
+		if ms >= from && ms < to && (ms-from)%period < 100 {
+			r.extraMs = 500
+		}
+		return r
+	}
+}
+
 // silent sends no requests for a while.
 func silent(from, to int64) func(int64) response {
 	return func(ms int64) (r response) {
@@ -96,6 +106,9 @@ func TestRecovery(t *testing.T) {
 		{"errors before the fault", failing(1000, 2000), "unaffected"},
 		{"a small slowdown", slowed(5000, 10_000, 80), "unaffected"},
 		{"a slowdown", slowed(5000, 8000, 150), "3.06s"},
+		{"a slow third that chance hides at first", partlySlowed(6200, 10_000, 300), "4.96s"},
+		{"a hiccup during the fault", stalled(7000, 7700), "unaffected"},
+		{"two hiccups during the fault", partlySlowed(6500, 10_000, 2000), "unaffected"},
 		{"two requests", silent(5200, 20_000), "too few requests"},
 		{"requests only after the fault", silent(5000, 12_000), "too few requests"},
 		{"requests only late in the fault", silent(5000, 8000), "too few requests"},

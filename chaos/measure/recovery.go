@@ -1,6 +1,7 @@
 package measure
 
 import (
+	"cmp"
 	"slices"
 	"sort"
 	"time"
@@ -56,6 +57,9 @@ const (
 	stableRequests = 3
 	// slowMargin keeps the jitter of fast requests from counting as the effect of a fault.
 	slowMargin = 100 * time.Millisecond
+	// A fault slows a share of the requests if it has at least minSlowdowns, and one for every requestsPerSlowdown.
+	minSlowdowns        = 3
+	requestsPerSlowdown = 20
 )
 
 // RecoveryOf measures the recovery of a group of requests from a fault.
@@ -116,18 +120,20 @@ func longestPause(w calls.Window, samples []calls.Sample) (longest int64) {
 // recoveryUntil finds the last request that a fault has affected before the horizon. The clients have recovered with the first
 // success among that request and the later ones.
 //
-// A failed request always counts as affected. A slow request counts only if it follows the start of the fault or another affected
-// request closely, because a busy machine delays single requests at any time.
+// A failed request always counts as affected. A busy machine delays single requests at any time, so a slow request counts only if
+// it follows the start of the fault or another affected request closely, or if the fault has slowed a share of all requests.
 func recoveryUntil(f Fault, horizon int64, all []calls.Sample) Recovery {
 	during := f.During()
 	samples := slices.DeleteFunc(slices.Clone(all), func(s calls.Sample) bool { return s.Ended < during.From || s.Ended >= horizon })
 	r := Recovery{State: Unaffected, Resolution: microseconds(medianGap(samples)), horizon: horizon}
 	limit := normalLatency(f, all)
 	closely := max(StableTime, 2*time.Duration(r.Resolution)).Microseconds()
+	slowsShare := hasSlowShare(during, samples, limit)
 	last := -1
 	affectedUntil := during.From
 	for i, s := range samples {
-		if s.IsError() || s.Latency() > limit && s.Sent-affectedUntil < closely {
+		isDueToFault := s.Sent-affectedUntil < closely || slowsShare && during.Contains(s)
+		if s.IsError() || s.Latency() > limit && isDueToFault {
 			last = i
 			affectedUntil = max(affectedUntil, s.Ended)
 		}
@@ -155,6 +161,20 @@ func recoveryUntil(f Fault, horizon int64, all []calls.Sample) Recovery {
 	r.Time = microseconds(max(recoveredAt-during.From, 0))
 	r.AfterEnd = microseconds(max(recoveredAt-during.To, 0))
 	return r
+}
+
+// hasSlowShare reports whether the requests of a window exceeded a latency again and again, as they do if one of several zones is
+// slow. Consecutive slow requests count once, because one stall of the machine delays them all.
+func hasSlowShare(w calls.Window, samples []calls.Sample, limit time.Duration) bool {
+	samples = slices.DeleteFunc(slices.Clone(samples), func(s calls.Sample) bool { return !w.Contains(s) })
+	slices.SortFunc(samples, func(a, b calls.Sample) int { return cmp.Compare(a.Sent, b.Sent) })
+	slowdowns := 0
+	for i, s := range samples {
+		if s.Latency() > limit && (i == 0 || samples[i-1].Latency() <= limit) {
+			slowdowns++
+		}
+	}
+	return slowdowns >= max(minSlowdowns, len(samples)/requestsPerSlowdown)
 }
 
 // normalLatency returns the latency above which a request is slower than the requests before a fault. Without such requests,
