@@ -150,10 +150,10 @@ func (c *checkCmd) Run(g *cli.Globals) error {
 	return nil
 }
 
-// folder returns the given directory, or else an unused name for a results directory.
+// folder returns the given directory, whose parents it creates, or else an unused name for a results directory.
 func folder(given, kind string) (string, error) {
 	if given != "" {
-		return given, nil
+		return given, os.MkdirAll(filepath.Dir(given), 0o777)
 	}
 	for n := 1; ; n++ {
 		name := fmt.Sprintf("chaos-%s-%d", kind, n)
