@@ -332,3 +332,32 @@ func TestIdleTimeoutBreaksAStalledResponse(t *testing.T) {
 	l.install()
 	poll.Until(t, "the response breaks after its first piece", func() bool { return l.get(t.Context()) == "200 first unexpected EOF" })
 }
+
+func TestTargetGetsOnlyWholeBodies(t *testing.T) {
+	results := make(chan string, 1)
+	l := newLab(t, loadbalancer.HTTP, serveTarget(t, "10.0.0.1", func(_ http.ResponseWriter, r *http.Request) {
+		if body, err := io.ReadAll(r.Body); r.Method == http.MethodPost && err == nil {
+			results <- string(body)
+		}
+	}))
+	post := func(length int, body string) {
+		conn, err := net.Dial("tcp", strings.TrimPrefix(l.url, "http://"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		fmt.Fprintf(conn, "POST / HTTP/1.1\r\nHost: a\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s", length, body)
+		if len(body) < length {
+			_ = conn.(*net.TCPConn).CloseWrite()
+		}
+		_, _ = io.Copy(io.Discard, conn)
+	}
+	for _, length := range []int{10, maxSmallBody, maxSmallBody + 1} {
+		body := strings.Repeat("x", length)
+		post(length, body[1:])
+		post(length, body)
+		if got := <-results; got != body {
+			t.Errorf("the target accepted %d bytes of a body of %d", len(got), length)
+		}
+	}
+}

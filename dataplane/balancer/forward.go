@@ -1,6 +1,7 @@
 package balancer
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -79,6 +80,7 @@ func (s *Server) forward(w http.ResponseWriter, r *request, g *group) {
 		r.outcome.degraded = true
 		return
 	}
+	body := r.readSmallBody()
 	ctx, cancel := context.WithCancel(context.WithValue(r.Context(), pathKey{}, path))
 	defer cancel()
 	defer context.AfterFunc(t.health.drained, cancel)()
@@ -104,6 +106,9 @@ func (s *Server) forward(w http.ResponseWriter, r *request, g *group) {
 			p.Out.Close = path.GetLoss() > 0
 			p.Out.Host = cmp.Or(r.rewritten.Host, r.targetHost())
 			r.addForwardedHeaders(p.Out.Header)
+			if body != nil {
+				p.Out.Body = body
+			}
 		},
 		ModifyResponse: func(response *http.Response) error {
 			r.outcome.sent.Store(true)
@@ -135,6 +140,20 @@ func (s *Server) forward(w http.ResponseWriter, r *request, g *group) {
 		ctx = r.outcome.observe(ctx)
 	}
 	proxy.ServeHTTP(w, r.WithContext(ctx))
+}
+
+// maxSmallBody is the size up to which a body usually arrives together with its headers.
+const maxSmallBody = 2 << 10
+
+// readSmallBody returns a small body from memory, which net/http sends in one write with the headers. It returns nil for any other body.
+func (r *request) readSmallBody() io.ReadCloser {
+	if r.ContentLength <= 0 || r.ContentLength > maxSmallBody || r.Header.Get("Expect") != "" {
+		return nil
+	}
+	body := make([]byte, r.ContentLength)
+	// If the client breaks off, sending the rest fails, because the body is shorter than its stated length.
+	n, _ := io.ReadFull(r.Body, body)
+	return io.NopCloser(bytes.NewReader(body[:n]))
 }
 
 // idleLimitedBody breaks a response whose target sends nothing for the load balancer's idle timeout.

@@ -1,14 +1,13 @@
 package vpcclient
 
 import (
-	"math/rand/v2"
-
-	"golang.org/x/net/dns/dnsmessage"
-
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"net/netip"
+
+	"golang.org/x/net/dns/dnsmessage"
 
 	"github.com/posternhq/postern/internal/netx"
 )
