@@ -32,7 +32,7 @@ func recordMachineLoad(ctx context.Context, record *history.Recorder) {
 	}
 	busy, all := readCPUTicks()
 	for {
-		runnable, known := medianRunnable(ctx, machine.RunnablePerCPU)
+		runnable, known := sustainedRunnable(ctx, machine.RunnablePerCPU)
 		if ctx.Err() != nil {
 			return
 		}
@@ -51,9 +51,9 @@ func recordMachineLoad(ctx context.Context, record *history.Recorder) {
 	}
 }
 
-// medianRunnable spends about one interval on several readings. A write wakes all processes for a moment, so a single reading
-// can be high on a machine that is mostly idle.
-func medianRunnable(ctx context.Context, read func() (float64, bool)) (median float64, known bool) {
+// sustainedRunnable spends about one interval on several readings, and returns their lower quartile. A write wakes all processes
+// for a moment, so half of the readings can be high on a machine that is idle for half of the time.
+func sustainedRunnable(ctx context.Context, read func() (float64, bool)) (threads float64, known bool) {
 	const count = 7
 	const pause = machineSampleInterval / count
 	readings := make([]float64, count)
@@ -65,7 +65,7 @@ func medianRunnable(ctx context.Context, read func() (float64, bool)) (median fl
 		readings[i], known = read()
 	}
 	slices.Sort(readings)
-	return readings[count/2], known
+	return readings[count/4], known
 }
 
 // readCPUTicks returns the busy ticks and the total ticks of all CPUs.
