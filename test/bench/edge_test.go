@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"strconv"
@@ -42,16 +43,34 @@ type client struct {
 	conn    net.Conn
 	in      *bufio.Reader
 	request []byte
-	length  int // length of the response body
+	// statusLine and length describe the expected response.
+	statusLine string
+	length     int
 }
 
+// withoutTLS is the server name of a server that speaks plain HTTP.
+const withoutTLS = ""
+
 func newClient(conn net.Conn, serverName string) (*client, error) {
-	secured := tls.Client(conn, &tls.Config{ServerName: serverName, InsecureSkipVerify: true}) // speed is measured, not trust
-	if err := secured.Handshake(); err != nil {
-		return nil, err
+	if serverName != withoutTLS {
+		secured := tls.Client(conn, &tls.Config{ServerName: serverName, InsecureSkipVerify: true}) // speed is measured, not trust
+		if err := secured.Handshake(); err != nil {
+			return nil, err
+		}
+		conn = secured
 	}
 	request := "GET /test HTTP/1.1\r\nHost: " + serverName + "\r\nUser-Agent: bench\r\nAccept-Encoding: identity\r\n\r\n"
-	return &client{conn: secured, in: bufio.NewReader(secured), request: []byte(request), length: len(tenant.Body)}, nil
+	return &client{
+		conn:       conn,
+		in:         bufio.NewReaderSize(conn, 8<<10),
+		request:    []byte(request),
+		statusLine: statusLine(http.StatusOK),
+		length:     len(tenant.Body),
+	}, nil
+}
+
+func statusLine(status int) string {
+	return fmt.Sprintf("HTTP/1.1 %d %s\r\n", status, http.StatusText(status))
 }
 
 var errAnswer = errors.New("the answer is not the expected one")
@@ -67,7 +86,7 @@ func (c *client) do() error {
 		switch {
 		case err != nil:
 			return err
-		case first && string(line) != "HTTP/1.1 200 OK\r\n":
+		case first && string(line) != c.statusLine:
 			return fmt.Errorf("%w: %s", errAnswer, line)
 		case len(line) > 16 && strings.EqualFold(string(line[:16]), "Content-Length: "):
 			if length, err = strconv.Atoi(strings.TrimSpace(string(line[16:]))); err != nil {

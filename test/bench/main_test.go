@@ -58,9 +58,16 @@ func build(b *testing.B) string {
 }
 
 // cluster runs the roles in separate processes until the benchmark ends.
-func cluster(b *testing.B, nodes, edges int) *clusters.Cluster {
+func cluster(b *testing.B, nodes, edges int, edgeArgs ...string) *clusters.Cluster {
 	b.Helper()
-	c, err := clusters.New(clusters.Config{Binary: build(b), Dir: b.TempDir(), Nodes: nodes, Edges: edges, OwnPorts: true})
+	c, err := clusters.New(clusters.Config{
+		Binary:   build(b),
+		Dir:      b.TempDir(),
+		Nodes:    nodes,
+		Edges:    edges,
+		OwnPorts: true,
+		EdgeArgs: edgeArgs,
+	})
 	if err != nil {
 		b.Fatal(err)
 	}
