@@ -27,6 +27,9 @@ type Mix struct {
 	HasS3 bool
 	// Slowdown divides the pace of the clients that only check guarantees, so that they do not disturb the measurements.
 	Slowdown int
+	// ChangesAtEveryNode staggers the clients that deploy and associate, so that the client of each node acts. Otherwise these
+	// clients start together, and only the first of them acts.
+	ChangesAtEveryNode bool
 }
 
 // DefaultMix suits real processes at about 20 ticks per second.
@@ -82,6 +85,7 @@ func (l *Load) slowdownOf(m Member) int {
 func (l *Load) clientsOf(m Member) (all []client) {
 	mix := l.cfg.Mix
 	deployEvery := l.ticks(mix.DeployTicks)
+	startTogether := !mix.ChangesAtEveryNode
 	checkTicks := func(n int) time.Duration { return l.ticks(n * l.slowdown()) }
 	if m.API != "" {
 		all = append(all,
@@ -89,10 +93,9 @@ func (l *Load) clientsOf(m Member) (all []client) {
 			client{name: "writer", do: l.writeIfDue, every: l.sampleInterval(), isScattered: true},
 			client{name: "reader", do: l.readRandomRegister, every: l.ticks(l.slowdownOf(m))},
 			client{name: "creator", do: l.createAPIAndRetry, every: checkTicks(10)},
-			// These clients start together on all nodes, and only the first of them acts.
-			client{name: "deployer", do: l.redeployShopAPI, every: deployEvery, keepsPhase: true},
-			client{name: "governor", do: l.deployNextPolicies, every: deployEvery, delay: deployEvery / 2, keepsPhase: true},
-			client{name: "associator", do: l.toggleEndpointAssociation, every: l.ticks(mix.AssociateTicks), keepsPhase: true},
+			client{name: "deployer", do: l.redeployShopAPI, every: deployEvery, keepsPhase: startTogether},
+			client{name: "governor", do: l.deployNextPolicies, every: deployEvery, delay: deployEvery / 2, keepsPhase: startTogether},
+			client{name: "associator", do: l.toggleEndpointAssociation, every: l.ticks(mix.AssociateTicks), keepsPhase: startTogether},
 		)
 	}
 	if m.API != "" && mix.HasS3 {

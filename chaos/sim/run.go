@@ -47,7 +47,16 @@ const DefaultRate = 2
 
 // mix makes up for the low rate with fewer registers and fewer ticks between changes. It keeps the state small, so that the
 // cost of a run stays proportional to its length.
-var mix = load.Mix{Registers: 6, DeployTicks: 5, AssociateTicks: 5, SamplesPerTick: 5, Retained: 10, Slowdown: 1}
+var mix = load.Mix{
+	Registers:      6,
+	DeployTicks:    5,
+	AssociateTicks: 5,
+	SamplesPerTick: 5,
+	Retained:       10,
+	Slowdown:       1,
+	// A single node's client would not get to remove a DNS name before the load rests.
+	ChangesAtEveryNode: true,
+}
 
 // Result is the result of a simulated run.
 type Result struct {
