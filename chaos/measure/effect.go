@@ -117,6 +117,10 @@ func (s *Set) effectOf(f Fault, samples map[string][]calls.Sample) Effect {
 			figures.Staleness = worstStaleness(stale[period], service.Group)
 			effect.Periods[period] = figures
 		}
+		// The damage includes the time until the recovery, so its own median could contradict the table.
+		if during := effect.Periods[experiment.PeriodDuring].P50; during != nil && !during.IsFailure && !e.HasLaterFaults {
+			effect.damage.median = time.Duration(during.Time)
+		}
 		e.Services = append(e.Services, effect)
 	}
 	return e

@@ -1,8 +1,10 @@
 package measure
 
 import (
+	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -225,6 +227,19 @@ func TestAnswer(t *testing.T) {
 		if got := record(respond).Summary([]Step{step(5, 10)}).Answer(); !slices.Equal(got, []string{want}) {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+func TestAnswerQuotesTheMedianOfTheTable(t *testing.T) {
+	summary := record(func(ms int64) response {
+		if ms < 10_000 {
+			return slowed(5000, 10_000, 600)(ms)
+		}
+		return slowed(10_000, 17_000, 200)(ms)
+	}).Summary([]Step{step(5, 10)})
+	want := fmt.Sprintf("slowed from 10ms to %v", summary.Effects[0].Services[0].Periods[experiment.PeriodDuring].P50)
+	if got := summary.Answer()[0]; !strings.Contains(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
