@@ -2,6 +2,7 @@ package bench
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/posternhq/postern/chaos/calls"
@@ -63,6 +64,13 @@ type Report struct {
 func (r *Report) expect(edges []string) {
 	r.expected = edges
 	r.Missing = slices.DeleteFunc(slices.Clone(edges), func(id string) bool { return r.Edges[id] > 0 })
+}
+
+// IsUnansweredAt reports whether a percentile of the latency falls on requests without a response, which count as the timeout.
+func (r *Report) IsUnansweredAt(fraction float64) bool {
+	due := float64(r.last.Requests + r.last.Unsent)
+	unanswered := float64(r.last.Requests - r.last.Responses)
+	return math.Ceil(fraction*due) > due-unanswered
 }
 
 // Latencies contains percentiles of the latency, in milliseconds.

@@ -214,17 +214,21 @@ func requireMoreThanRedirects(result *evidence.Result, r *Report) {
 func (c *Config) requireSuccesses(result *evidence.Result, r *Report) {
 	limit := c.errorLimit()
 	succeeds := result.Require("At most %g%% of the requests fail", limit)
+	share := fmt.Sprintf("%.3g%% of the requests failed", r.ErrorPercent)
+	if r.Unsent > 0 {
+		share += " or were never sent"
+	}
 	switch {
 	case r.ErrorPercent <= limit:
-		succeeds.Observe("%.3g%% of the requests failed.", r.ErrorPercent)
+		succeeds.Observe("%s.", share)
 	case r.failed == 0:
 		succeeds.Miss("Some requests were never sent.")
 	case c.MaxErrors != nil:
-		succeeds.Fail("%.3g%% of the requests failed, which exceeds --max-errors %g.", r.ErrorPercent, limit)
+		succeeds.Fail("%s, which exceeds --max-errors %g.", share, limit)
 	case r.ErrorPercent == 100:
 		succeeds.Fail("Every request failed. To accept that, pass --max-errors 100.")
 	default:
-		succeeds.Miss("%.3g%% of the requests failed. Say with --max-errors how many failures are acceptable.", r.ErrorPercent)
+		succeeds.Miss("%s. Say with --max-errors how many failures are acceptable.", share)
 	}
 	for _, edge := range slices.Sorted(maps.Keys(r.Edges)) {
 		if limit < 100 && r.successes[edge] == 0 {

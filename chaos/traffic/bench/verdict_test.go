@@ -159,3 +159,12 @@ func TestExitCodeForADeadEdge(t *testing.T) {
 		}
 	}
 }
+
+func TestPercentilesAmongUnansweredRequests(t *testing.T) {
+	r := &Report{last: &traffic.Totals{Requests: 90, Responses: 80, Unsent: 10}}
+	for fraction, want := range map[float64]bool{0.5: false, 0.9: false, 0.99: true, 1: true} {
+		if got := r.IsUnansweredAt(fraction); got != want {
+			t.Errorf("IsUnansweredAt(%g) = %v, want %v", fraction, got, want)
+		}
+	}
+}

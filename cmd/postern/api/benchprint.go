@@ -28,8 +28,14 @@ func printBench(g *cli.Globals, r *bench.Report) {
 	}
 	cli.Fprintf(g.Stdout, "%s: %s %s\n\n", r.Request, cli.Thousands(r.Throughput), how)
 	row := []string{cli.Thousands(r.Rate) + " requests/s"}
-	for _, ms := range []float64{r.Latency.P50, r.Latency.P90, r.Latency.P99, r.Latency.P999, r.Latency.Max} {
-		row = append(row, fmt.Sprintf("%.2f ms", ms))
+	for _, p := range []struct{ fraction, ms float64 }{
+		{0.5, r.Latency.P50}, {0.9, r.Latency.P90}, {0.99, r.Latency.P99}, {0.999, r.Latency.P999}, {1, r.Latency.Max},
+	} {
+		if r.IsUnansweredAt(p.fraction) {
+			row = append(row, "failed")
+		} else {
+			row = append(row, fmt.Sprintf("%.2f ms", p.ms))
+		}
 	}
 	cli.Table(g.Stdout, [][]string{{"LATENCY AT", "P50", "P90", "P99", "P99.9", "MAX"}, row})
 	rows := [][]string{{"DECISION", "STATUS", "REQUESTS", "SHARE"}}
