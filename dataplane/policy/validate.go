@@ -313,7 +313,7 @@ func (v *validator) checkResource(s *statement) {
 			everything = true
 			continue
 		case strings.HasPrefix(e.text, "${") && !isCompleteARNPattern(e.text):
-			v.addProblem(at, e.offset, "%q is not a resource; if Terraform or CloudFormation substitutes it, write its value", e.text)
+			v.addProblem(at, e.offset, "%q is not a resource%s", e.text, writeItsValue)
 			continue
 		case v.kind == IdentityPolicy && isShortFormResource(e.text):
 			v.addProblem(at, e.offset, "%q: an identity policy is not attached to an API; write the full ARN", e.text)
@@ -325,7 +325,7 @@ func (v *validator) checkResource(s *statement) {
 			v.addProblem(at, e.offset, `%q is not a resource; write execute-api:/stage/METHOD/path, a full ARN, or "*"`, e.text)
 			continue
 		case v.doc.supportsVariables() && hasVariableInARNHead(e.text):
-			v.addProblem(at, e.offset, "%q: variables are allowed only after the fifth colon", e.text)
+			v.addProblem(at, e.offset, "%q: variables are allowed only after the fifth colon%s", e.text, substitutionHint(e.text))
 			continue
 		}
 		v.checkVariableNames(at, e)
@@ -537,7 +537,7 @@ func (v *validator) checkValueType(path string, f operandType, e entry) {
 		}
 	}
 	if !ok {
-		v.addProblem(path, e.offset, "%q is not %s", e.text, want)
+		v.addProblem(path, e.offset, "%q is not %s%s", e.text, want, substitutionHint(e.text))
 	}
 }
 
@@ -568,11 +568,23 @@ func (v *validator) checkVariableNames(path string, e entry) {
 		case t.key.list && !t.hasDefault:
 			v.addWarning(path, e.offset, "${%s} never has a value: the key is multivalued", t.key.name)
 		case !t.hasDefault && IsAbsentVariable(t.key.name, v.kind):
-			hint := cmp.Or(suggestKey(t.key.name), "; if Terraform or CloudFormation substitutes it, write its value")
+			hint := cmp.Or(suggestKey(t.key.name), writeItsValue)
 			v.addWarning(path, e.offset, "%q: no request has the variable ${%s}%s", e.text, t.key.name, hint)
 			v.warnings[len(v.warnings)-1].Class = AbsentVariable
 		}
 	}
+}
+
+const writeItsValue = "; if Terraform or CloudFormation substitutes it, write its value"
+
+// substitutionHint returns writeItsValue if a value contains a ${...} that cannot be a policy variable.
+func substitutionHint(value string) string {
+	for _, t := range tokenize(value, true, true) {
+		if t.kind == tokenVar && IsAbsentVariable(t.key.name, IdentityPolicy) {
+			return writeItsValue
+		}
+	}
+	return ""
 }
 
 // IsAbsentVariable reports whether no request that a policy of this kind decides has a value for a policy variable.

@@ -91,9 +91,10 @@ func (c *checkCmd) check(name string, text []byte) checkJSON {
 		}
 		answer.OK = answer.OK && (len(problems) == 0 || severity == "warning" && !c.Strict)
 	}
-	doc, implied, err := parsePolicy(name, text, policy.Parse)
-	if answer.Kind == "auto" && implied != "" {
-		answer.Kind = implied
+	file, err := parsePolicy(name, text, policy.Parse)
+	doc := file.doc
+	if answer.Kind == "auto" && file.kind != "" {
+		answer.Kind = file.kind
 	}
 	if answer.Kind == "auto" {
 		// Infer only "resource" or "private" as the policy's kind, never "identity". A policy without a
@@ -117,6 +118,7 @@ func (c *checkCmd) check(name string, text []byte) checkJSON {
 	problems, warnings := lockout.Validate(doc, kind, "")
 	add("error", problems...)
 	add("warning", warnings...)
+	add("warning", file.foreignStatements()...)
 	return answer
 }
 

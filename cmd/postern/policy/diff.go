@@ -7,6 +7,7 @@ import (
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/dataplane/policy/diff"
+	"github.com/posternhq/postern/internal/evidence"
 )
 
 type diffCmd struct {
@@ -47,14 +48,15 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err := once(c.Old, c.New, c.Context); err != nil {
 		return err
 	}
-	old, err := loadDocument(g, c.Old)
+	oldFile, err := loadFile(g, c.Old)
 	if err != nil {
 		return err
 	}
-	changed, err := loadDocument(g, c.New)
+	newFile, err := loadFile(g, c.New)
 	if err != nil {
 		return err
 	}
+	old, changed := oldFile.doc, newFile.doc
 	for name, doc := range map[string]*policy.Document{c.Old: old, c.New: changed} {
 		if doc != nil {
 			if err := c.savable(name, doc); err != nil {
@@ -75,8 +77,8 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 		found.warn(0, found.checker.CheckPartial(options.Given))
 	}
 	namesResource := options.Under != "" || options.Given != nil && options.Given.Resource != ""
-	if api := diff.DeployedAPI(old, changed); api != "" && !namesResource && c.Kind != "endpoint" {
-		cli.Fprintf(g.Stderr, "execute-api:/ is taken to mean %s, as in the other policy; for another API, use --under.\n", api)
+	if api := deployedAPI(oldFile, newFile); api != "" && !namesResource && c.Kind != "endpoint" {
+		cli.Fprintf(g.Stderr, "execute-api:/ is taken to mean %s, the API of the other policy; for another API, use --under.\n", api)
 		options.Under = api
 	}
 	result, err := diff.Compare(old, changed, options)
@@ -101,17 +103,26 @@ func (c *diffCmd) live(ctx context.Context, g *cli.Globals) error {
 	if c.New != "" || c.Context != "" || c.Under != "" || c.Anonymous {
 		return cli.Usagef("--live compares one policy with that of the stage, on real requests: give only its file")
 	}
-	doc, err := loadDocument(g, c.Old)
+	file, err := loadFile(g, c.Old)
 	if err != nil {
 		return err
 	}
 	var text []byte
-	if doc != nil {
-		text = doc.Text()
+	if file.doc != nil {
+		text = file.doc.Text()
 	}
-	different, err := tryPolicy(ctx, g, c.Client, c.Live, text)
-	if err == nil && different && c.ExitCode {
+	trial, err := tryPolicy(ctx, g, c.Client, c.Live, text)
+	switch {
+	case err != nil || !c.ExitCode:
+		return err
+	case trial.GetNewlyAllowed()+trial.GetNewlyRefused()+trial.GetUndecided() > 0:
 		return cli.ExitCouldNot
 	}
-	return err
+	var result evidence.Result
+	if compared := result.Require("The policies are compared on real requests").Routine(); trial.GetRequests() == 0 {
+		compared.Miss("The edges remember no request to %s. Call the stage first, or compare two files.", c.Live)
+	} else {
+		compared.Observe("")
+	}
+	return exitUnlessObserved(g, result)
 }

@@ -84,29 +84,27 @@ func changedOf(n uint32, c *edgev1.Call) changed {
 	}}
 }
 
-// tryPolicy prints how a policy would change the decisions on a stage's latest requests. It reports whether
-// any decision would change.
-func tryPolicy(ctx context.Context, g *cli.Globals, api cli.Client, of string, text []byte) (different bool, err error) {
+// tryPolicy prints and returns how a policy would change the decisions on a stage's latest requests.
+func tryPolicy(ctx context.Context, g *cli.Globals, api cli.Client, of string, text []byte) (*edgev1.TrialResult, error) {
 	id, stage, ok := strings.Cut(of, "/")
 	if !ok || id == "" || stage == "" {
-		return false, cli.Usagef("--live %q: must be an API and its stage with a slash between them, such as orders/prod", of)
+		return nil, cli.Usagef("--live %q: must be an API and its stage with a slash between them, such as orders/prod", of)
 	}
 	answer, err := cli.Call(ctx, &api, adminv1.AdminClient.TryPolicy, &adminv1.TryPolicyRequest{
 		Trial: &edgev1.PolicyTrial{ApiId: id, Stage: stage, Policy: string(text)},
 	})
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	complain(g, answer.GetUnreached())
 	r := answer.GetResult()
-	different = r.GetNewlyAllowed()+r.GetNewlyRefused()+r.GetUndecided() > 0
 	if g.Output == "json" {
 		cli.JSON(g.Stdout, trialJSON{
 			Requests: r.GetRequests(), NewlyAllowed: changedOf(r.GetNewlyAllowed(), r.GetAllowedExample()),
 			NewlyDenied: changedOf(r.GetNewlyRefused(), r.GetRefusedExample()),
 			Undecided:   changedOf(r.GetUndecided(), r.GetUndecidedExample()),
 		})
-		return different, nil
+		return r, nil
 	}
 	cli.Fprintf(g.Stdout, "Of the latest %d requests that the edges remember:\n", r.GetRequests())
 	rows := [][]string{
@@ -121,7 +119,7 @@ func tryPolicy(ctx context.Context, g *cli.Globals, api cli.Client, of string, t
 		})
 	}
 	cli.Table(g.Stdout, rows)
-	return different, nil
+	return r, nil
 }
 
 func exampleWords(c *edgev1.Call) string {

@@ -62,10 +62,11 @@ func (f *policyFlag) take() error {
 // load reads and compiles the policy in a file. A policy that cannot be saved is an error, because its
 // decisions could never apply.
 func (f kindFlag) load(g *cli.Globals, name string) (*policy.Program, error) {
-	doc, err := loadDocument(g, name)
+	file, err := loadFile(g, name)
 	if err != nil {
 		return nil, err
 	}
+	doc := file.doc
 	if doc == nil {
 		return nil, fmt.Errorf("%s: the file is empty", name)
 	}
@@ -101,21 +102,24 @@ func (f kindFlag) savable(name string, doc *policy.Document) error {
 	return fmt.Errorf("%s: this policy can't be saved: %s%s", name, problems[0], more)
 }
 
-// loadDocument reads the policy in a file; nil if the file is empty.
-func loadDocument(g *cli.Globals, name string) (*policy.Document, error) {
+// loadFile reads the policy in a file, and warns about the errors that would make a command's result misleading.
+func loadFile(g *cli.Globals, name string) (policyFile, error) {
 	text, err := readInput(g, name)
 	if err != nil || len(bytes.TrimSpace(text)) == 0 {
-		return nil, err
+		return policyFile{}, err
 	}
-	doc, _, err := parsePolicy(name, text, policy.ParseGeneral)
+	file, err := parsePolicy(name, text, policy.ParseGeneral)
 	if err != nil {
-		return nil, err
+		return policyFile{}, err
 	}
-	_, warnings := doc.Validate(kindFlag{}.of(doc))
+	_, warnings := file.doc.Validate(kindFlag{}.of(file.doc))
 	for _, warning := range warnings {
 		if warning.Class == policy.AbsentVariable {
 			cli.Fprintf(g.Stderr, "warning: %s:%s\n", name, warning)
 		}
 	}
-	return doc, nil
+	for _, warning := range file.foreignStatements() {
+		cli.Fprintf(g.Stderr, "warning: %s: %s\n", name, warning)
+	}
+	return file, nil
 }

@@ -29,11 +29,24 @@ var unquotedExpression = pattern.Lazy(`"\s*:\s*\$\{`)
 
 var yamlStart = pattern.Lazy(`(?m)^Statement:`)
 
+// attachment is what a file says about the place of its policy. Its fields are empty if the file does not say.
+type attachment struct {
+	// kind is a value of --kind.
+	kind string
+	// owner is the ID of the API whose resource policy this is.
+	owner string
+}
+
 // policyText is the JSON of a policy.
 type policyText struct {
 	json []byte
-	// kind is the value of --kind that the file implies, or "".
-	kind string
+	attachment
+}
+
+// policyFile is a parsed policy. doc is nil if the file is empty.
+type policyFile struct {
+	doc *policy.Document
+	attachment
 }
 
 // findPolicy finds the policy in a file, which may be JSON, quoted JSON, YAML, or the whole output of the AWS CLI. It returns any
@@ -48,15 +61,15 @@ func findPolicy(text []byte) (policyText, error) {
 	root, syntaxErr := document.Parse(text, maxInputFile)
 	for _, output := range []struct {
 		policy *document.Value
-		kind   string
+		attachment
 	}{
-		{root.Get("policy"), kindOfAPI(root)},
-		{root.Get("PolicyDocument"), "identity"},
-		{root.Get("PolicyVersion").Get("Document"), "identity"},
+		{root.Get("policy"), attachmentToAPI(root)},
+		{root.Get("PolicyDocument"), attachment{kind: "identity"}},
+		{root.Get("PolicyVersion").Get("Document"), attachment{kind: "identity"}},
 	} {
 		if output.policy != nil {
 			found, err := embeddedPolicy(output.policy)
-			return policyText{json: found, kind: output.kind}, err
+			return policyText{json: found, attachment: output.attachment}, err
 		}
 	}
 	isJSON := bytes.HasPrefix(bytes.TrimSpace(text), []byte("{"))
@@ -81,12 +94,15 @@ func findPolicy(text []byte) (policyText, error) {
 	return policyText{json: text}, nil
 }
 
-func kindOfAPI(api *document.Value) string {
+func attachmentToAPI(api *document.Value) (a attachment) {
+	if id := api.Get("id"); id != nil {
+		a.owner = id.Text
+	}
 	types := api.Get("endpointConfiguration").Get("types")
 	if types != nil && len(types.Items) == 1 && types.Items[0].Text == "PRIVATE" {
-		return "private"
+		a.kind = "private"
 	}
-	return ""
+	return a
 }
 
 func embeddedPolicy(v *document.Value) ([]byte, error) {
@@ -168,14 +184,15 @@ func (w *alignedJSON) separate(index int) {
 	}
 }
 
-// parsePolicy parses the policy in a file's text. kind is the value of --kind that the file implies, or "".
-func parsePolicy(name string, text []byte, parse func([]byte) (*policy.Document, error)) (doc *policy.Document, kind string, err error) {
+// parsePolicy parses the policy in a file's text.
+func parsePolicy(name string, text []byte, parse func([]byte) (*policy.Document, error)) (policyFile, error) {
 	found, err := findPolicy(text)
 	if err != nil {
-		return nil, "", fmt.Errorf("%s: %w", name, err)
+		return policyFile{}, fmt.Errorf("%s: %w", name, err)
 	}
-	if doc, err = parse(found.json); err != nil {
+	doc, err := parse(found.json)
+	if err != nil {
 		err = cmp.Or(cli.PolicyFile.Check(name, text), fmt.Errorf("%s: %w", name, err))
 	}
-	return doc, found.kind, err
+	return policyFile{doc: doc, attachment: found.attachment}, err
 }

@@ -64,13 +64,18 @@ func (m *mistakes) require(result *evidence.Result) {
 func (m *mistakes) exit() error {
 	var result evidence.Result
 	m.require(&result)
+	return exitUnlessObserved(m.g, result)
+}
+
+// exitUnlessObserved prints a result to standard error and returns its exit code, unless the result is a pass.
+func exitUnlessObserved(g *cli.Globals, result evidence.Result) error {
 	if result.Status() == evidence.Observed {
 		return nil
 	}
-	if m.g.Output == "json" {
-		cli.JSON(m.g.Stderr, map[string]evidence.Result{"evidence": result})
+	if g.Output == "json" {
+		cli.JSON(g.Stderr, map[string]evidence.Result{"evidence": result})
 	} else {
-		cli.PrintEvidence(m.g.Stderr, result)
+		cli.PrintEvidence(g.Stderr, result)
 	}
 	return cli.ExitCodeOf(result)
 }
