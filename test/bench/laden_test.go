@@ -148,7 +148,7 @@ func BenchmarkEdgeFunction(b *testing.B) {
 	defer conn.Close()
 	event := strings.Repeat("x", 2<<10) // This is the size of an event.
 	direct := &client{
-		conn: conn, in: bufio.NewReader(conn), length: len(functionAnswer),
+		conn: conn, in: bufio.NewReader(conn), statusLine: statusLine(http.StatusOK), length: len(functionAnswer),
 		request: fmt.Appendf(nil, "POST %s HTTP/1.1\r\nHost: %s\r\nContent-Length: %d\r\n\r\n%s", invocations, backend, len(event), event),
 	}
 	alone := atEdge(b, c, t, "GET /test", "User-Agent: bench\r\n\r\n").conns[0]

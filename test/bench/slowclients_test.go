@@ -66,7 +66,7 @@ func (c *client) readOnlyHeaders() error {
 	res, err := http.ReadResponse(c.in, nil)
 	if err == nil && res.StatusCode != http.StatusOK {
 		text, _ := io.ReadAll(res.Body)
-		return fmt.Errorf("%w: %s %s", errAnswer, res.Status, text)
+		return fmt.Errorf("%w: %s %s %s", errAnswer, res.Status, text, res.Header.Get("X-Postern-Warning"))
 	}
 	return err
 }
