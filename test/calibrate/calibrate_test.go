@@ -95,6 +95,7 @@ func TestCalibrate(t *testing.T) {
 		return
 	}
 	l := newLab(t)
+	l.curlTime = curlsOwnTime(t)
 	results := newTable("FAULT\tFIGURE\tCLIENT\tLAB\tSIMULATION")
 	runIfSelected(t, "no fault", func(t *testing.T) { l.compareWithoutFault(t, results) })
 	for _, c := range calibrations {
@@ -103,6 +104,7 @@ func TestCalibrate(t *testing.T) {
 	results.print(t)
 	fmt.Printf("The lab must be within %g%% or one sample of the client, and the simulation within %g%%.\n",
 		100*realTarget, 100*simulatedTarget)
+	fmt.Printf("curl needs %.1f ms without Postern, so its medians may be %.0f ms higher.\n", l.curlTime, l.curlAllowance())
 }
 
 // witness sends the requests that the figures need while work runs, and returns the samples of each group.
@@ -157,19 +159,38 @@ func (l lab) compare(t *testing.T, c calibration, results *table) {
 	var measured output
 	samples := witness(client, c.figures(t), func() { measured = l.run(t, experiment, "--dir", dir) })
 	for _, f := range c.figures(t) {
-		truth := f.valueOf(samples[f.group], measured.began)
-		agrees := f.agrees(measured.valueOf(f), truth, realTarget)
-		values := []float64{measured.valueOf(f)}
+		value := measured.valueOf(f)
+		values := []float64{value}
 		inSimulation := "refused"
 		if simulated != nil {
 			inSimulation = f.format(simulated(f))
 			values = append(values, simulated(f))
-			agrees = agrees && f.agrees(simulated(f), truth, simulatedTarget)
 		}
+		agreesWith := func(requests Samples) bool {
+			truth := f.valueOf(requests, measured.began)
+			return l.agrees(f, value, truth, realTarget) && (simulated == nil || l.agrees(f, simulated(f), truth, simulatedTarget))
+		}
+		requests := samples[f.group]
 		reason := ""
-		if f.isUnstableMedian(samples[f.group].SentBetween(measured.began, measured.began.Add(faultTime)), values...) {
+		switch {
+		case f.isUnstableMedian(requests.SentBetween(measured.began, measured.began.Add(faultTime)), values...):
 			reason = unstableMedian
+		case f.kind == recovery && agreesWith(withoutStrayDelays(requests, measured.began)):
+			reason = strayDelay
 		}
-		results.addRow(t, agrees, reason, c.String(), f.String(), f.format(truth), f.format(measured.valueOf(f)), inSimulation)
+		truth := f.valueOf(requests, measured.began)
+		results.addRow(t, agreesWith(requests), reason, c.String(), f.String(), f.format(truth), f.format(value), inSimulation)
 	}
+}
+
+// curlAllowance returns the part of curl's latency that may be curl's own work. The work takes up to twice as long beside
+// a cluster, whose processes share the cores with curl.
+func (l lab) curlAllowance() float64 { return 2 * l.curlTime }
+
+// agrees is like figure.agrees, but does not expect the lab to report curl's own work.
+func (l lab) agrees(f figure, value, truth, share float64) bool {
+	if isOfCurl := f.group == apiCalls || f.group == ownCalls; isOfCurl && f.kind == median && truth > value {
+		truth = max(value, truth-l.curlAllowance())
+	}
+	return f.agrees(value, truth, share)
 }

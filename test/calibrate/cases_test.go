@@ -40,7 +40,8 @@ var calibrations = []calibration{
 	{fault: "links clients edges delay 50ms", known: known(apiCalls, median, 300, 300)},
 	{fault: "links clients dns delay 100ms", known: known(queries, median, 200, 200)},
 	// A write waits for the entry in flight and for its own entry, and a follower must first forward it.
-	{fault: slowNetwork, known: known(writes, median, 100, 300)},
+	// With half of this delay, the slowdown would be just at the 100 ms from which it counts toward the recovery.
+	{fault: "links nodes nodes delay 100ms", known: known(writes, median, 200, 600)},
 	{fault: "links clients edges loss 15%"},
 	{fault: "links clients dns duplicate 50%"},
 	{fault: "links clients dns reorder 20%"},

@@ -67,7 +67,8 @@ func NewClient(binary string, addresses Addresses, backendURL string) (*Client, 
 	if c.publicHost, err = c.deployAPI("REGIONAL", backendURL); err != nil {
 		return nil, err
 	}
-	c.curl, err = startCurl(binary, addresses, c.vpc, "https://"+privateHost+"/live")
+	inVPC := []string{binary, "vpc", "exec", "--api", "http://" + addresses.API, c.vpc, "--"}
+	c.curl, err = startCurl("https://"+privateHost+"/live", addresses.CA, inVPC...)
 	return c, err
 }
 

@@ -14,12 +14,12 @@ import (
 )
 
 // curlLoop starts curl for each number that it reads, and prints that number with the result. Loading the system's
-// certificates would take longer than the request.
+// certificates would take longer than the request, and so would the large curves that some systems prefer.
 const curlLoop = `while read -r n; do
-	curl -s -o /dev/null -m 5 --cacert "$1" -w "$n %{exitcode} %{http_code} %{time_total}\n" "$0" &
+	curl -s -o /dev/null -m 5 --cacert "$1" --curves X25519:P-256 -w "$n %{exitcode} %{http_code} %{time_total}\n" "$0" &
 done; wait`
 
-// curl is a shell under `postern vpc exec`.
+// curl is a shell that starts curl for each request.
 type curl struct {
 	shell  *exec.Cmd
 	input  io.WriteCloser
@@ -36,8 +36,10 @@ type curlResult struct{ exitCode, status int }
 
 func (r curlResult) failed() bool { return r.exitCode != 0 || r.status != http.StatusOK }
 
-func startCurl(binary string, at Addresses, vpc, url string) (c *curl, err error) {
-	c = &curl{shell: exec.Command(binary, "vpc", "exec", "--api", "http://"+at.API, vpc, "--", "sh", "-c", curlLoop, url, at.CA)}
+// startCurl starts a shell that calls a URL. launcher is the command that runs the shell, if there is one.
+func startCurl(url, caFile string, launcher ...string) (c *curl, err error) {
+	command := slices.Concat(launcher, []string{"sh", "-c", curlLoop, url, caFile})
+	c = &curl{shell: exec.Command(command[0], command[1:]...)}
 	if c.input, err = c.shell.StdinPipe(); err != nil {
 		return nil, err
 	}

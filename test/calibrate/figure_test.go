@@ -57,13 +57,18 @@ func (f figure) valueOf(all Samples, began time.Time) float64 {
 	case errorRate:
 		return during.ErrorPercent()
 	case recovery:
-		usual := all.SentBetween(began.Add(-timeBefore), began.Add(-timeBefore/2)).Latency(1)
-		return all.SentBetween(began.Add(-timeBefore), began.Add(faultTime+timeAfter)).RecoverySince(began, usual*1.25+100)
+		return all.SentBetween(began.Add(-timeBefore), began.Add(faultTime+timeAfter)).RecoverySince(began, slowLatency(all, began))
 	}
 	return during.Latency(1)
 }
 
-// resolution returns how much one request more or less can change the figure. For a median, it is what the machine and curl itself add.
+// slowLatency returns the milliseconds above which a request is slower than the requests before a fault.
+func slowLatency(all Samples, began time.Time) float64 {
+	usual := all.SentBetween(began.Add(-timeBefore), began.Add(-timeBefore/2)).Latency(1)
+	return usual*1.25 + 100
+}
+
+// resolution returns how much one request more or less can change the figure. For a median, it is what the machine itself adds.
 func (f figure) resolution() float64 {
 	switch f.kind {
 	case median:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"math"
@@ -20,7 +21,11 @@ import (
 )
 
 // lab runs the binary, and reads its output as a user's script would.
-type lab struct{ binary string }
+type lab struct {
+	binary string
+	// curlTime is the result of curlsOwnTime.
+	curlTime float64
+}
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -77,6 +82,22 @@ func shell(command string) error {
 		return fmt.Errorf("%s: %w: %s", command, err, output)
 	}
 	return nil
+}
+
+// curlsOwnTime returns the milliseconds that curl needs for a server without Postern. curl spends most of that time in its
+// TLS library, and the time differs several times over between machines.
+func curlsOwnTime(t *testing.T) float64 {
+	server := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer server.Close()
+	caFile := filepath.Join(t.TempDir(), "ca.pem")
+	must(t, os.WriteFile(caFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600))
+	c, err := startCurl(server.URL, caFile)
+	must(t, err)
+	for range 21 {
+		must(t, c.get())
+	}
+	must(t, c.close())
+	return c.samples.Latency(0.5)
 }
 
 // startCluster starts a cluster and a backend. It returns a client whose calls succeed, and the backend's address.
