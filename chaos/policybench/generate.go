@@ -141,7 +141,7 @@ func (c *Config) generateRequests() (all []*policy.Query, err error) {
 	if options.Under == "" && (options.Given == nil || options.Given.Resource == "") {
 		// The requests for a source must go to the API of the deployed policy that it is compared with.
 		for _, f := range c.Policies[1:] {
-			options.Under = cmp.Or(options.Under, diff.DeployedAPI(c.Policies[0].doc, f.doc))
+			options.Under = cmp.Or(options.Under, diff.DeployedAPI(c.Policies[0].owned(), f.owned()))
 		}
 	}
 	for _, f := range c.Policies {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/dataplane/policy"
+	"github.com/posternhq/postern/dataplane/policy/diff"
 	"github.com/posternhq/postern/dataplane/policy/jsonlines"
 	"github.com/posternhq/postern/internal/usageerr"
 )
@@ -46,6 +47,9 @@ type subject struct {
 
 // Policy is a valid policy.
 type Policy struct {
+	// Owner is the ID of the API that stores the policy, if it is known.
+	Owner string
+
 	name string
 	text []byte
 	doc  *policy.Document
@@ -69,6 +73,8 @@ func NewPolicy(name string, doc *policy.Document, kind policy.Kind) (*Policy, er
 
 // IsIdentity reports whether the policy is attached to users and roles.
 func (f *Policy) IsIdentity() bool { return f.kind == policy.IdentityPolicy }
+
+func (f *Policy) owned() diff.Owned { return diff.Owned{Document: f.doc, Owner: f.Owner} }
 
 // RequestError reports a request that cannot be built.
 type RequestError struct {

@@ -57,14 +57,14 @@ func (c *benchCmd) loadConfig(g *cli.Globals) (config policybench.Config, err er
 	return config, nil
 }
 
-// loadFiles reads policies of the flag's kind. It warns about the problems that load tolerates, such as the size.
+// loadFiles reads policies of the flag's kind. It warns about the problems that loadSavable tolerates, such as the size.
 func (f kindFlag) loadFiles(g *cli.Globals, names ...string) (files []*policybench.Policy, err error) {
 	for _, name := range names {
-		program, err := f.load(g, name)
+		loaded, err := f.loadSavable(g, name)
 		if err != nil {
 			return nil, err
 		}
-		doc := program.Document()
+		doc := loaded.doc
 		problems, _ := doc.Validate(f.of(doc))
 		for _, problem := range problems {
 			cli.Fprintf(g.Stderr, "warning: %s: AWS would refuse this policy: %s\n", name, problem)
@@ -73,6 +73,7 @@ func (f kindFlag) loadFiles(g *cli.Globals, names ...string) (files []*policyben
 		if err != nil {
 			return nil, err
 		}
+		file.Owner = loaded.owner
 		files = append(files, file)
 	}
 	return files, nil

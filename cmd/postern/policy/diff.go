@@ -77,7 +77,7 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 		found.warn(0, found.checker.CheckPartial(options.Given))
 	}
 	namesResource := options.Under != "" || options.Given != nil && options.Given.Resource != ""
-	if api := deployedAPI(oldFile, newFile); api != "" && !namesResource && c.Kind != "endpoint" {
+	if api := diff.DeployedAPI(oldFile.owned(), newFile.owned()); api != "" && !namesResource && c.Kind != "endpoint" {
 		cli.Fprintf(g.Stderr, "execute-api:/ is taken to mean %s, the API of the other policy; for another API, use --under.\n", api)
 		options.Under = api
 	}

@@ -59,25 +59,29 @@ func (f *policyFlag) take() error {
 	return nil
 }
 
-// load reads and compiles the policy in a file. A policy that cannot be saved is an error, because its
-// decisions could never apply.
-func (f kindFlag) load(g *cli.Globals, name string) (*policy.Program, error) {
+// loadSavable reads the policy in a file. A policy that cannot be saved is an error, because its decisions could never apply.
+func (f kindFlag) loadSavable(g *cli.Globals, name string) (policyFile, error) {
 	file, err := loadFile(g, name)
+	if err != nil {
+		return policyFile{}, err
+	}
+	if file.doc == nil {
+		return policyFile{}, fmt.Errorf("%s: the file is empty", name)
+	}
+	return file, f.savable(name, file.doc)
+}
+
+// load reads and compiles the policy in a file.
+func (f kindFlag) load(g *cli.Globals, name string) (*policy.Program, error) {
+	file, err := f.loadSavable(g, name)
 	if err != nil {
 		return nil, err
 	}
-	doc := file.doc
-	if doc == nil {
-		return nil, fmt.Errorf("%s: the file is empty", name)
-	}
-	if err := f.savable(name, doc); err != nil {
-		return nil, err
-	}
 	compile := policy.Compile
-	if f.of(doc) == policy.IdentityPolicy {
+	if f.of(file.doc) == policy.IdentityPolicy {
 		compile = policy.CompileIdentity
 	}
-	program, err := compile(doc)
+	program, err := compile(file.doc)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
