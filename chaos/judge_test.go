@@ -15,7 +15,8 @@ func TestTroubleBeforeTheFirstFault(t *testing.T) {
 	const second = 1_000_000
 	writes := func(at int64, failures int) (lines []history.Line) {
 		for i := range 20 {
-			line := history.Line{Kind: history.Write, Target: history.Nodes, ViaService: true, Call: at, Return: at + 1, Outcome: history.OK}
+			line := history.Line{Kind: history.Write, Target: history.Nodes, ViaService: true,
+				Call: at, Return: at + 1, Outcome: history.OK}
 			if i < failures {
 				line.Outcome = history.Unknown
 			}

@@ -219,5 +219,6 @@ func FigureNames(e *experiment.Experiment) (names []string) {
 			names = append(names, service.Group+" "+name)
 		}
 	}
-	return append(names, "edges staleness during", "dns staleness during", "own rate during", "own rate after", writesStopped, revokedAccess)
+	return append(names, "edges staleness during", "dns staleness during", "own rate during", "own rate after",
+		writesStopped, revokedAccess)
 }

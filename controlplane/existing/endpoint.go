@@ -95,7 +95,8 @@ func (d *endpoint) createAvailable(l *loader, it *item) error {
 	return l.finish(it, it.id, d.Tags, func(r *statev1.Record) {
 		if id := topology.APINamedBy(string(d.PolicyDocument)); id != "" {
 			e := r.GetVpcEndpoint().GetEndpoint()
-			e.Tags = append(e.Tags, incomplete("the endpoint's policy names APIs by their IDs on AWS, such as "+id+", which differ here")...)
+			reason := "the endpoint's policy names APIs by their IDs on AWS, such as " + id + ", which differ here"
+			e.Tags = append(e.Tags, incomplete(reason)...)
 		}
 		for _, entry := range d.DnsEntries {
 			if suffixInName().MatchString(entry.DnsName) && entry.HostedZoneId != "" {

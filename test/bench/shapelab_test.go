@@ -197,7 +197,8 @@ func callingFunction(l *shapeLab) (*side, func() *side) {
 	l.Cleanup(function.Close)
 	l.command("function", "set", arn, function.URL)
 	edge := l.deployMethod(map[string]any{}, map[string]any{
-		"type": "AWS_PROXY", "httpMethod": "POST", "uri": "arn:aws:apigateway:us-west-2:lambda:path/2015-03-31/functions/" + arn + "/invocations",
+		"type": "AWS_PROXY", "httpMethod": "POST",
+		"uri": "arn:aws:apigateway:us-west-2:lambda:path/2015-03-31/functions/" + arn + "/invocations",
 	})
 	return edge, l.barePeer(bareJSON + function.URL)
 }

@@ -156,5 +156,6 @@ func (c calibration) experiment() string {
 		// The fault's table lacks the figures of a single name server.
 		probe = c.known.figure
 	}
-	return text + fmt.Sprintf("- {type: probe, name: figure, tolerance: [0, 60000], provider: {type: postern, %v, period: during}}\n", probe)
+	return text + fmt.Sprintf("- {type: probe, name: figure, tolerance: [0, 60000], provider: {type: postern, %v, period: during}}\n",
+		probe)
 }

@@ -76,7 +76,8 @@ func NewClient(binary string, addresses Addresses, backendURL string) (*Client, 
 func (c *Client) Close() error { return c.curl.close() }
 
 func (c *Client) deployAPI(endpointType, backendURL string) (host string, err error) {
-	body, err := c.post("apigateway", "/restapis?mode=import&endpointConfigurationTypes="+endpointType, fmt.Sprintf(apiDocument, backendURL))
+	body, err := c.post("apigateway", "/restapis?mode=import&endpointConfigurationTypes="+endpointType,
+		fmt.Sprintf(apiDocument, backendURL))
 	if err != nil {
 		return "", err
 	}

@@ -45,7 +45,10 @@ func (f figure) request(c *Client) func() error {
 	if f.kind == staleness {
 		return c.PublishName
 	}
-	return map[string]func() error{apiCalls: c.Call, ownCalls: c.Call, writes: c.Write, queries: c.Resolve, nameServer: c.AskNameServer}[f.group]
+	operations := map[string]func() error{
+		apiCalls: c.Call, ownCalls: c.Call, writes: c.Write, queries: c.Resolve, nameServer: c.AskNameServer,
+	}
+	return operations[f.group]
 }
 
 // valueOf computes the figure from the client's requests.

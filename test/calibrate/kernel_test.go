@@ -73,7 +73,8 @@ func TestCalibrateAgainstKernel(t *testing.T) {
 			want := l.outcomesUnderKernel(t, f)
 			got := l.outcomesUnderInjection(t, f)
 			for i, request := range comparedRequests {
-				agrees := (got[i].err == nil) == (want[i].err == nil) && request.agrees(got[i].milliseconds, want[i].milliseconds, realTarget)
+				agrees := (got[i].err == nil) == (want[i].err == nil) &&
+					request.agrees(got[i].milliseconds, want[i].milliseconds, realTarget)
 				results.addRow(t, agrees, "", name, request.group, want[i].String(), got[i].String())
 			}
 		})

@@ -238,7 +238,8 @@ func (c *shrinkCmd) Run(ctx context.Context, g *cli.Globals) error {
 func refuseSeries(s *series.Series, dir string) error {
 	for _, run := range s.Runs {
 		if run.Status == evidence.Failed {
-			return cli.Usagef("%s holds a series; name one of its failed runs, such as %s", dir, filepath.Join(dir, filepath.Dir(run.Report)))
+			return cli.Usagef("%s holds a series; name one of its failed runs, such as %s",
+				dir, filepath.Join(dir, filepath.Dir(run.Report)))
 		}
 	}
 	return cli.Usagef("%s holds a series in which no run has failed, so there is nothing to shrink", dir)

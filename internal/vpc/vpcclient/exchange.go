@@ -46,7 +46,9 @@ func (p *Placement) queryResolver(
 	}
 	servers := append([]netip.AddrPort{p.Resolver}, p.Fallbacks...)
 	return AskServers(ctx, sched.Goroutines{}, retryFor, servers, func(ctx context.Context, server netip.AddrPort) ([]byte, error) {
-		return exchangeDNS(ctx, query, func(ctx context.Context) (net.Conn, error) { return via.Dial(ctx, network, server.String(), opts...) })
+		return exchangeDNS(ctx, query, func(ctx context.Context) (net.Conn, error) {
+			return via.Dial(ctx, network, server.String(), opts...)
+		})
 	})
 }
 
