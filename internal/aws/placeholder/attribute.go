@@ -35,6 +35,10 @@ func Attribute(attribute, seed, arn string) string {
 	}
 	name := Name(seed + "/" + attribute)
 	switch {
+	case endsIn("_account", "account_id"):
+		return Account
+	case endsIn("role_arn") && arn == "":
+		return "arn:aws:iam::" + Account + ":role/" + name
 	case endsIn("arn"):
 		return cmp.Or(arn, "arn:aws:postern:::"+name)
 	case endsIn("_ip", "_ip_address", "_ipaddress", "_ipv4_address"):

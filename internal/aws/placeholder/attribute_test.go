@@ -11,6 +11,8 @@ func TestAttribute(t *testing.T) {
 	for attributes, want := range map[string]string{
 		"Arn TopicARN stream_arn":                           "arn:aws:postern:::" + name,
 		"NetworkInterfaces.0.PrivateIpAddress ip_addresses": Address,
+		"AccountId partner_account account_ids":             Account,
+		"RoleArn partner_role_arn":                          "arn:aws:iam::" + Account + ":role/" + name,
 		"CidrBlock cidr_blocks":                             CIDR,
 		"Endpoint.Port port":                                "64999",
 		"QueueUrl repository_uri":                           "https://" + name + ".invalid",

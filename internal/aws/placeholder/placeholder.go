@@ -7,10 +7,13 @@ package placeholder
 import "strings"
 
 const (
-	// Mark is a part of every made-up string other than an address. It is valid in host names and in most other names.
+	// Mark is a part of every made-up string other than an account or an address. It is valid in host names and in most other names.
 	Mark = "postern-placeholder"
 	// Secret is the value of every secret.
 	Secret = Mark + "-for-a-secret"
+
+	// Account stands for any account's ID. It lacks the mark, because policies accept only digits.
+	Account = "000000064999"
 
 	// network lies in the range that RFC 2544 reserves for benchmarks, which projects and their examples do not use.
 	network = "198.19.254."
@@ -20,7 +23,7 @@ const (
 	Port    = 64999
 )
 
-// OccursIn reports whether text contains a made-up string or address.
+// OccursIn reports whether text contains a made-up string, account or address.
 func OccursIn(text string) bool {
-	return strings.Contains(text, network) || strings.Contains(strings.ToLower(text), Mark)
+	return strings.Contains(text, network) || strings.Contains(text, Account) || strings.Contains(strings.ToLower(text), Mark)
 }

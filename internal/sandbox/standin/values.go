@@ -15,9 +15,6 @@ import (
 // SecretAttribute is the attribute that contains the value of a secret.
 const SecretAttribute = "secret_string"
 
-// madeUpAccount has no mark, because policies accept only digits.
-const madeUpAccount = "000000064999"
-
 // complete replaces the unknown values of a state, and saves the stand-in's record.
 func (p *proxy) complete(ctx context.Context, r *Record, state object, seed string) error {
 	s, err := p.schemaOf(r.Type)
@@ -125,8 +122,6 @@ func (v *inventor) invent(name string, t cty.Type) any {
 		return 1
 	case t != cty.String:
 		return nil
-	case strings.HasSuffix(name, "account_id"):
-		return madeUpAccount
 	case name == SecretAttribute:
 		return v.secret()
 	case strings.HasSuffix(name, "policy"), strings.HasSuffix(name, "json"):

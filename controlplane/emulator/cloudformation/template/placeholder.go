@@ -7,6 +7,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 	"github.com/posternhq/postern/internal/aws/placeholder"
+	"github.com/posternhq/postern/internal/pattern"
 )
 
 // ofPlaceholder returns the result of a function whose argument is made up, and so may lack the shape of the real value.
@@ -38,6 +39,9 @@ func ofPlaceholder(function string, argument any, readsLeftOut bool) any {
 	return nil
 }
 
+// iamARN matches an ARN that a policy accepts as a principal.
+var iamARN = pattern.Lazy(`^arn:[a-z-]+:(iam|sts)::\d{12}:`)
+
 // fitPlaceholder gives a made-up string, such as a secret, the form that a member of an object requires. It returns any
 // other value unchanged.
 func fitPlaceholder(object map[string]any, member string, v any) any {
@@ -54,6 +58,8 @@ func fitPlaceholder(object map[string]any, member string, v any) any {
 	case member == "CidrIp", member == "DestinationCidrBlock", member == "CidrBlock" && object["RuleAction"] != nil,
 		strings.HasSuffix(strings.ToLower(member), "sourceip"):
 		return placeholder.CIDR
+	case member == "AWS" && !iamARN().MatchString(text):
+		return placeholder.Account
 	case member == "FromPort", member == "ToPort":
 		return strconv.Itoa(placeholder.Port)
 	case strings.EqualFold(member, "Uri") && !strings.Contains(text, ":"):
