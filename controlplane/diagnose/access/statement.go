@@ -12,6 +12,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/diagnose/internal/distinct"
 	"github.com/posternhq/postern/controlplane/model/reach"
+	"github.com/posternhq/postern/internal/aws/placeholder"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
@@ -143,8 +144,15 @@ func (s *Survey) decidingStatements(result *StageResult, stage *adminv1.CheckedS
 
 // statementsOf returns each statement of a policy on one line, after the policy's name.
 func (s *Survey) statementsOf(name, text string) (lines []string) {
+	seen := map[string]int{}
 	for _, statement := range decodeStatements(text) {
-		lines = append(lines, name+": "+s.formatElement(statement))
+		line := name + ": " + s.formatElement(statement)
+		seen[line]++
+		// All secrets have the same made-up value, so equal lines can stand for different callers.
+		if seen[line] > 1 && placeholder.OccursIn(line) {
+			line += fmt.Sprintf(" (%d)", seen[line])
+		}
+		lines = append(lines, line)
 	}
 	return lines
 }
