@@ -15,6 +15,9 @@ func checkResourceAndEndpointPolicies(_ *Edge, q *request, r *http.Request) verd
 	by := q.resourceAndEndpointPolicies()
 	c := &q.policies
 	c.Private, c.Resource = q.arrival.Private(), by.Resource.Verdict(&q.policy)
+	if q.skipsResourcePolicy() {
+		c.Resource = policy.Verdict{Attached: true, Decision: policy.Decision{Effect: policy.Allow, Statement: -1}}
+	}
 	q.evaluated = true
 	if _, open := c.Gate(); open && by.Endpoint != nil {
 		// If the VPC endpoint has its own policy, a signature is verified even when the method does not use

@@ -147,7 +147,7 @@ func (q *request) collectPolicyEvidence() (list []policyEvidence) {
 		return nil
 	}
 	o := q.outcome
-	if q.stage.Policy != nil || o.Source == policy.SourceResource {
+	if (q.stage.Policy != nil || o.Source == policy.SourceResource) && !q.skipsResourcePolicy() {
 		e := policyEvidence{
 			source: policy.SourceResource, program: q.stage.Policy, decision: q.policies.Resource.Decision,
 			decided: o.Source == policy.SourceResource, anonymous: q.method.Auth != policy.AuthIAM,

@@ -10,6 +10,7 @@ import (
 
 	"github.com/posternhq/postern/dataplane/compile"
 	"github.com/posternhq/postern/dataplane/policy"
+	"github.com/posternhq/postern/dataplane/policy/known"
 	"github.com/posternhq/postern/internal/aws/organization"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
@@ -127,13 +128,10 @@ func (e *policyEvidence) explain(d *denial) *edgev1.PolicyEvidence {
 	return m
 }
 
-// networkKeys are the condition keys that a request has or lacks according to the listener at which it arrives.
-var networkKeys = []string{"aws:sourceip", "aws:sourcevpc", "aws:sourcevpcarn", "aws:sourcevpce", "aws:vpcsourceip"}
-
 // isImpossibleNearMiss reports whether a near miss proposes a value for a key that no such request has, such as aws:SourceIp in a
 // request through an endpoint.
 func isImpossibleNearMiss(m policy.NearMiss, context []policy.ContextValue) bool {
-	return slices.Contains(networkKeys, strings.ToLower(m.Element)) && slices.ContainsFunc(context, func(c policy.ContextValue) bool {
+	return known.IsNetworkKey(m.Element) && slices.ContainsFunc(context, func(c policy.ContextValue) bool {
 		return strings.EqualFold(c.Key, m.Element) && len(c.Values) == 0
 	})
 }

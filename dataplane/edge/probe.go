@@ -39,6 +39,8 @@ type probe struct {
 	failingAuthorizers map[string]string
 	// admitted is set if the dry run passes over the steps from stepAuthenticate to stepCache, unless stepThrottle refuses.
 	admitted bool
+	// skipsResourcePolicy is set if the dry run assumes that the resource policy allows the request.
+	skipsResourcePolicy bool
 
 	// unchecked is set by a step that cannot decide, and says why.
 	unchecked string
@@ -60,6 +62,8 @@ type probe struct {
 	// cached is set if the stage's cache has the response.
 	cached bool
 }
+
+func (q *request) skipsResourcePolicy() bool { return q.probe != nil && q.probe.skipsResourcePolicy }
 
 // noteFault records that an injected fault affects the current step.
 func (p *probe) noteFault(fault string) {
@@ -249,12 +253,13 @@ func (e *Edge) newProbeRequest(m *edgev1.Probe) (*request, *http.Request, error)
 		}
 	}
 	p := &probe{
-		writtenNames:       writtenNames,
-		bodyUnknown:        slices.Contains(methodsWithBody, r.Method),
-		backendStatus:      int(m.GetBackendStatus()),
-		backendFailure:     backendFailures[m.GetBackendFailure()],
-		failingAuthorizers: m.GetFailingAuthorizers(),
-		admitted:           m.GetAdmitted(),
+		writtenNames:        writtenNames,
+		bodyUnknown:         slices.Contains(methodsWithBody, r.Method),
+		backendStatus:       int(m.GetBackendStatus()),
+		backendFailure:      backendFailures[m.GetBackendFailure()],
+		failingAuthorizers:  m.GetFailingAuthorizers(),
+		admitted:            m.GetAdmitted(),
+		skipsResourcePolicy: m.GetSkipsResourcePolicy(),
 	}
 	if m.GetOutside() != nil {
 		p.outside = compile.OutsideEndpoint(m.GetEndpoint(), m.GetOutside())

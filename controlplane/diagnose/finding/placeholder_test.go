@@ -30,6 +30,11 @@ func withOrigin(host string) edit {
 		"Origins: [{Id: a, DomainName: " + host + "}], DefaultCacheBehavior: {TargetOriginId: a, ViewerProtocolPolicy: https-only}}}}")
 }
 
+func withAllowFor(principal string) edit {
+	const statement = `- {Effect: Allow, Principal: {AWS: %s}, Action: execute-api:Invoke, Resource: "execute-api:/*"}`
+	return edit{"# more statements", fmt.Sprintf(statement, principal) + "\n          # more statements"}
+}
+
 // TestMadeUpValueDecidesNothing uses projects that would pass, or have a defect, if their placeholders were real values.
 func TestMadeUpValueDecidesNothing(t *testing.T) {
 	const secret = "{aws:Referer: " + placeholder.Secret + "}"
@@ -76,8 +81,11 @@ func TestKnownStatementsDecideBesideMadeUpValues(t *testing.T) {
 	secret := withDeny("{StringNotEquals: {aws:Referer: " + placeholder.Secret + "}}")
 	c := startCluster(t, 1)
 	for name, e := range map[string]edit{
-		"a known Deny": slices.Concat(secret, withDeny("{StringNotEquals: "+wrongEndpoint+"}")),
-		"no Allow":     slices.Concat(secret, edit{onlyOwnEndpoint, "{StringEquals: " + wrongEndpoint + "}"}),
+		"a known Deny":                   slices.Concat(secret, withDeny("{StringNotEquals: "+wrongEndpoint+"}")),
+		"no Allow":                       slices.Concat(secret, edit{onlyOwnEndpoint, "{StringEquals: " + wrongEndpoint + "}"}),
+		"the endpoint's policy":          slices.Concat(secret, withEndpointPolicy(`"*"`, "'arn:aws:execute-api:*:*:*/dev/*'")),
+		"a key that no request has":      withDeny("{NotIpAddress: {aws:SourceIp: " + placeholder.Secret + "}}"),
+		"a known value in the same list": withDeny("{StringEquals: {aws:SourceVpce: [!Ref Endpoint, " + placeholder.Secret + "]}}"),
 	} {
 		t.Run(name, func(t *testing.T) {
 			report := c.check(t, e)
@@ -87,10 +95,27 @@ func TestKnownStatementsDecideBesideMadeUpValues(t *testing.T) {
 			}
 		})
 	}
-	t.Run("a Deny that cannot apply", func(t *testing.T) {
-		report := c.check(t, withDeny("{StringEquals: {aws:Referer: "+placeholder.Secret+"}, Bool: {aws:SecureTransport: false}}"))
-		if report.Result().Status() != evidence.Observed {
-			t.Errorf("got the findings %+v, want a pass", report.Findings)
-		}
-	})
+	for name, e := range map[string]edit{
+		"a Deny that cannot apply": withDeny("{StringEquals: {aws:Referer: " + placeholder.Secret + "}, Bool: {aws:SecureTransport: false}}"),
+		"a listed caller":          withDeny("{StringNotEquals: {aws:SourceVpce: [!Ref Endpoint, " + placeholder.Secret + "]}}"),
+		"a partner's account":      withAllowFor("'arn:aws:iam::" + placeholder.Secret + ":root'"),
+		"a partner's ARN":          withAllowFor(placeholder.Secret),
+	} {
+		t.Run(name, func(t *testing.T) {
+			if report := c.check(t, e); report.Result().Status() != evidence.Observed {
+				t.Errorf("got the findings %+v, want a pass", report.Findings)
+			}
+		})
+	}
+}
+
+// TestEachSecretIsListed checks that --expect can notice a caller whom a further secret admits.
+func TestEachSecretIsListed(t *testing.T) {
+	c := startCluster(t, 1)
+	partner := withAllowFor(placeholder.Secret)
+	one := c.check(t, slices.Concat(signed, partner)).Stages[0].Statements
+	two := c.check(t, slices.Concat(signed, partner, partner)).Stages[0].Statements
+	if len(two) != len(one)+1 {
+		t.Errorf("one secret gives the statements %q, and two give %q; want one more", one, two)
+	}
 }

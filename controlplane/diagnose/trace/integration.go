@@ -98,7 +98,7 @@ func (t *trace) mapStatus(p *adminv1.ConnectionPath, run *dryRun, failure edgev1
 		addHops(p, reach.Hop{
 			Kind:   hopkind.Response,
 			Reason: hopv1.Reason_REASON_RESPONSE_FAILS,
-			Faults: stoppingFaults(result),
+			Faults: stoppingStep(result).GetFaults(),
 			Detail: refusalDetail(result),
 		})
 	case p.GetStatus() != fromBackend:

@@ -79,7 +79,7 @@ func (t *trace) followRequest(p *adminv1.ConnectionPath, at arrival) error {
 // followDryRun adds to p the hops of one outcome at the edges, and the hops behind the API.
 func (t *trace) followDryRun(p *adminv1.ConnectionPath, run *dryRun) error {
 	if reason := run.result.GetNoConnection(); reason != "" {
-		addHops(p, reach.Hop{Kind: hopkind.Edge, Subject: run.probe.GetEndpoint(), Faults: stoppingFaults(run.result), Detail: reason})
+		addHops(p, reach.Hop{Kind: hopkind.Edge, Subject: run.probe.GetEndpoint(), Faults: stoppingStep(run.result).GetFaults(), Detail: reason})
 		p.ConnectionFails = t.balancers == 0 && t.verifier == nil
 		return nil
 	}
@@ -101,15 +101,16 @@ func (t *trace) followDryRun(p *adminv1.ConnectionPath, run *dryRun) error {
 	p.Status = run.result.GetStatus()
 	addTransportDoubts(p, run.probe.GetHeaders())
 	t.addDoubtAboutSource(p, run)
-	unknownPolicy, certainRefusal, err := t.judgeUnknownValues(run)
+	policies, err := t.judgeUnknownValues(run)
 	if err != nil {
 		return err
 	}
+	run = policies.run
 	for _, step := range run.result.GetSteps() {
 		hop := t.hopOfStep(step, run)
 		stops := step.GetOutcome() == edgev1.StepOutcome_STEP_OUTCOME_STOPS
-		if unknownPolicy != nil && (hop.Kind == hopkind.Policies || hop.Kind == hopkind.Authorizer || stops && hop.Kind == hopkind.Caller) {
-			addHops(p, *unknownPolicy)
+		if policies.unknown != nil && (hop.Kind == hopkind.Policies || hop.Kind == hopkind.Authorizer || stops && hop.Kind == hopkind.Caller) {
+			addHops(p, *policies.unknown)
 			// Whether credentials would help depends on the unknown value too.
 			if stops || hop.Kind == hopkind.Authorizer {
 				p.Status = 0
@@ -128,7 +129,7 @@ func (t *trace) followDryRun(p *adminv1.ConnectionPath, run *dryRun) error {
 			hop.Passes = true
 			addHops(p, hop)
 		case edgev1.StepOutcome_STEP_OUTCOME_STOPS:
-			t.addRefusal(p, hop, run, certainRefusal...)
+			t.addRefusal(p, hop, run, policies.refusal...)
 			return nil
 		default:
 			addUncheckedHop(p, hop)
@@ -155,11 +156,11 @@ func (t *trace) hopOfStep(step *edgev1.StepResult, run *dryRun) reach.Hop {
 	return hop
 }
 
-// stoppingFaults returns the faults of the step that stops a dry run.
-func stoppingFaults(result *edgev1.ProbeResult) []string {
+// stoppingStep returns the step that stops a dry run, or nil.
+func stoppingStep(result *edgev1.ProbeResult) *edgev1.StepResult {
 	for _, step := range result.GetSteps() {
 		if step.GetOutcome() == edgev1.StepOutcome_STEP_OUTCOME_STOPS {
-			return step.GetFaults()
+			return step
 		}
 	}
 	return nil

@@ -2,18 +2,14 @@ package trace
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dataplane/policy"
-	"github.com/posternhq/postern/internal/aws/wildcard"
-	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
 	"github.com/posternhq/postern/internal/vpc/topology"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
@@ -27,9 +23,11 @@ import (
 type doubtfulPolicy struct {
 	// normalized identifies the policy in an edge's evidence.
 	normalized []byte
-	// unknown lists, by statement, the elements and the condition keys that contain an unknown value.
-	unknown map[int][]string
+	// unknown lists the elements that contain an unknown value, by the index of their statement.
+	unknown map[int][]unknownElement
 	hop     reach.Hop
+	// isOfAPI is true for the API's resource policy.
+	isOfAPI bool
 }
 
 // policyKey is the key under which a View stores the doubtfulPolicy of a text.
@@ -50,6 +48,9 @@ func (t *trace) doubtfulPolicies(run *dryRun) (all []doubtfulPolicy) {
 	decision := run.result.GetDecision()
 	deployment := t.view.Find(statev1.Type_TYPE_DEPLOYMENT, "", decision.GetApiId()+"/"+decision.GetDeploymentId())
 	addText(deployment.GetDeployment().GetRestApi().GetPolicy(), "the resource policy")
+	if len(all) > 0 {
+		all[0].isOfAPI = true
+	}
 	endpoint := t.view.Find(statev1.Type_TYPE_VPC_ENDPOINT, "", run.probe.GetEndpoint()).GetVpcEndpoint()
 	hop := unknownHop(hopkind.Policies, "the endpoint's policy")
 	marks := topology.Incompleteness(endpoint.GetEndpoint().GetTags())
@@ -73,7 +74,7 @@ func (t *trace) findUnknownValues(key policyKey) (p doubtfulPolicy) {
 	if err != nil {
 		return p
 	}
-	p = doubtfulPolicy{normalized: document.Normalize(policy.Target{}), unknown: map[int][]string{}}
+	p = doubtfulPolicy{normalized: document.Normalize(policy.Target{}), unknown: map[int][]unknownElement{}}
 	isUnknown := func(value string) bool {
 		id := topology.APINamedBy(value)
 		return t.isMadeUp(value) || key.namesRealAPIs && id != "" && t.view.Find(statev1.Type_TYPE_REST_API, "", id) == nil
@@ -86,78 +87,65 @@ func (t *trace) findUnknownValues(key policyKey) (p doubtfulPolicy) {
 	return p
 }
 
-// unknownElements returns nothing for a statement that is not about the calls of APIs.
-func unknownElements(s policy.StatementView, isUnknown func(string) bool) (elements []string) {
-	isInvoke := func(action string) bool {
-		return wildcard.Match(strings.ToLower(action), strings.ToLower(policy.DefaultAction))
-	}
-	resources := slices.DeleteFunc(s.Resource.Values, func(resource string) bool {
-		parts := strings.SplitN(resource, ":", 4)
-		return len(parts) == 4 && parts[0] == "arn" && !wildcard.Match(parts[2], "execute-api")
-	})
-	if slices.ContainsFunc(s.Action.Values, isInvoke) == s.Action.Negated || len(resources) == 0 && !s.Resource.Negated {
-		return nil
-	}
-	if slices.ContainsFunc(resources, isUnknown) {
-		elements = append(elements, "Resource")
-	}
-	if s.Principal != nil && slices.ContainsFunc(s.Principal.Exact, isUnknown) {
-		elements = append(elements, "Principal")
-	}
-	for _, c := range s.Conditions {
-		if slices.ContainsFunc(c.Values, isUnknown) {
-			elements = append(elements, c.Key)
-		}
-	}
-	return elements
+// policyJudgement is what the policies do to a request, whatever their unknown values are.
+type policyJudgement struct {
+	// run is the dry run that shows the result.
+	run *dryRun
+	// unknown is the hop of a policy whose unknown values could decide the request, or nil.
+	unknown *reach.Hop
+	// refusal says why the request is refused despite unknown values.
+	refusal []string
 }
 
-// policyRange says what a policy can decide, whatever its unknown values are.
-type policyRange struct {
-	// deny names a Deny statement that certainly applies, or is empty.
-	deny                      string
-	allows, mayAllow, mayDeny bool
-}
-
-func rangeOf(statements []policy.ExplainedStatement, unknown map[int][]string) (r policyRange) {
-	for _, s := range statements {
-		elements := unknown[s.Index]
-		if s.Failed != nil {
-			first := cmp.Or(strings.ToLower(s.Failed.Key), strings.TrimPrefix(s.Failed.Element, "Not"))
-			if !slices.Contains(elements, first) || s.FailedToo >= len(elements) {
-				// A known element keeps the statement from applying.
-				continue
-			}
-		}
-		switch isCertain := len(elements) == 0; {
-		case s.Effect == "Allow":
-			r.mayAllow = true
-			r.allows = r.allows || isCertain
-		case isCertain:
-			r.deny = wording.Statement(s.Index, s.Sid)
-		default:
-			r.mayDeny = true
-		}
-	}
-	return r
-}
-
-// judgeUnknownValues returns the hop of a policy whose unknown values could decide a request, or nil. If the request is refused
-// despite such values, refusal says why.
-func (t *trace) judgeUnknownValues(run *dryRun) (unknown *reach.Hop, refusal []string, err error) {
+// judgeUnknownValues finds out whether an unknown value in a policy could decide a dry run.
+func (t *trace) judgeUnknownValues(run *dryRun) (policyJudgement, error) {
 	doubtful := t.doubtfulPolicies(run)
+	judgement, err := t.judgePolicies(run, doubtful)
+	if err != nil || judgement.unknown == nil || !isRefusedByResourcePolicy(run.result) {
+		return judgement, err
+	}
+	// The edge has stopped at the resource policy. Another policy may refuse the request even if that one allows it.
+	rest := &dryRun{probe: proto.CloneOf(run.probe), edges: run.edges}
+	rest.probe.SkipsResourcePolicy = true
+	if rest.result, err = t.askAgain(run, rest.probe); err != nil {
+		return judgement, err
+	}
+	// An edge of an earlier version does not skip the policy.
+	if stoppingStep(rest.result).GetName() != hopkind.Policies || isRefusedByResourcePolicy(rest.result) {
+		return judgement, nil
+	}
+	others, err := t.judgePolicies(rest, slices.DeleteFunc(doubtful, func(p doubtfulPolicy) bool { return p.isOfAPI }))
+	if err != nil || others.unknown != nil {
+		return judgement, err
+	}
+	if others.refusal == nil {
+		others.refusal = []string{"The unknown values of the resource policy cannot change that."}
+	}
+	return others, nil
+}
+
+func isRefusedByResourcePolicy(result *edgev1.ProbeResult) bool {
+	return stoppingStep(result).GetName() == hopkind.Policies &&
+		slices.ContainsFunc(result.GetDecision().GetPolicies(), func(e *edgev1.PolicyEvidence) bool {
+			return e.GetKind() == "resource" && e.GetDecided()
+		})
+}
+
+// judgePolicies judges a dry run by the explanations of the policies that it has evaluated.
+func (t *trace) judgePolicies(run *dryRun, doubtful []doubtfulPolicy) (policyJudgement, error) {
+	judgement := policyJudgement{run: run}
 	if len(doubtful) == 0 || t.req.GetAdmitted() {
-		return nil, nil, nil
+		return judgement, nil
 	}
 	evidence, err := t.policyEvidence(run)
 	if err != nil {
-		return nil, nil, err
+		return judgement, err
 	}
 	open := slices.Clone(doubtful)
 	for _, e := range evidence {
-		var explanation struct{ Statements []policy.ExplainedStatement }
+		var explained explanation
 		document, err := policy.Parse([]byte(e.GetDocument()))
-		if err != nil || json.Unmarshal(e.GetExplanation(), &explanation) != nil {
+		if err != nil || json.Unmarshal(e.GetExplanation(), &explained) != nil {
 			continue
 		}
 		normalized := document.Normalize(policy.Target{})
@@ -169,19 +157,21 @@ func (t *trace) judgeUnknownValues(run *dryRun) (unknown *reach.Hop, refusal []s
 		const regardless = "Whatever the unknown values are, "
 		// With credentials, the caller's own policy or an authorizer can allow what a resource policy does not.
 		mustAllow := e.GetKind() == "endpoint" || e.GetKind() == "resource" && run.result.GetAuthorization() == "NONE"
-		switch r := rangeOf(explanation.Statements, own.unknown); {
+		switch r := explained.rangeOf(own.unknown); {
 		case r.deny != "":
-			return nil, []string{regardless + r.deny + " of the " + e.GetKind() + " policy denies the request."}, nil
+			judgement.refusal = []string{regardless + r.deny + " of the " + e.GetKind() + " policy denies the request."}
+			return judgement, nil
 		case mustAllow && !r.mayAllow:
-			return nil, []string{regardless + "no statement of the " + e.GetKind() + " policy allows the request."}, nil
+			judgement.refusal = []string{regardless + "no statement of the " + e.GetKind() + " policy allows the request."}
+			return judgement, nil
 		case !r.mayDeny && r.allows == r.mayAllow:
 			open = slices.DeleteFunc(open, isSame)
 		}
 	}
-	if len(open) == 0 {
-		return nil, nil, nil
+	if len(open) > 0 {
+		judgement.unknown = &open[0].hop
 	}
-	return &open[0].hop, nil, nil
+	return judgement, nil
 }
 
 // policyEvidence returns the explanations of the policies that a dry run has evaluated.

@@ -2,7 +2,12 @@
 // anonymous requests, and must agree with the condition keys that package edge sets for a request.
 package known
 
-import "github.com/posternhq/postern/dataplane/policy"
+import (
+	"slices"
+	"strings"
+
+	"github.com/posternhq/postern/dataplane/policy"
+)
 
 // MaxPlaces is the number of places for which an edge keeps specialized policies of one stage.
 const MaxPlaces = 16
@@ -58,3 +63,8 @@ func (p Place) AddTo(k *policy.Known) {
 	k.Set(policy.KeySourceVpce, p.Endpoint)
 	k.Set(policy.KeySourceVpc, p.VPC)
 }
+
+var networkKeys = []string{"aws:sourceip", "aws:sourcevpc", "aws:sourcevpcarn", "aws:sourcevpce", "aws:vpcsourceip"}
+
+// IsNetworkKey reports whether the place alone decides if a request has a condition key. No caller can add such a key.
+func IsNetworkKey(key string) bool { return slices.Contains(networkKeys, strings.ToLower(key)) }
