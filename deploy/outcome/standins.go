@@ -9,10 +9,12 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/posternhq/postern/internal/aws/placeholder"
 	"github.com/posternhq/postern/internal/aws/resourcetype"
 	"github.com/posternhq/postern/internal/pattern"
 	"github.com/posternhq/postern/internal/projectcheck"
 	"github.com/posternhq/postern/internal/sandbox"
+	"github.com/posternhq/postern/internal/sandbox/standin"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -86,6 +88,8 @@ func couldDecide(r sandbox.Dependent, in sandbox.Input) bool {
 	switch {
 	case effect == projectcheck.Unrelated, effect == projectcheck.MayMatter && resourcetype.Of(r.Type).Has(resourcetype.Passive):
 		return false
+	case isJudgedByTrace(r, in):
+		return false
 	case isOfAPI && in.Argument == "policy":
 		return true
 	case identifier().MatchString(in.Attribute) && !in.IsScrambled && !strings.HasSuffix(in.Attribute, "account_id"):
@@ -96,6 +100,15 @@ func couldDecide(r sandbox.Dependent, in sandbox.Input) bool {
 		return slices.Contains(accessArguments, in.Argument) || strings.Contains(in.Argument, "policy")
 	}
 	return !inertArgument().MatchString(in.Argument)
+}
+
+// isJudgedByTrace reports whether a secret is recognizable in the policy of an API, a domain name or an endpoint. A trace then
+// treats only its statement as unknown.
+func isJudgedByTrace(r sandbox.Dependent, in sandbox.Input) bool {
+	isOnPath := strings.HasPrefix(r.Type, "aws_api_gateway_") || strings.HasPrefix(r.Type, "aws_vpc_endpoint")
+	lacksMark := func(attributes map[string]any) bool { return !placeholder.OccursIn(fmt.Sprint(attributes[in.Argument])) }
+	return isOnPath && in.Argument == "policy" && in.Attribute == standin.SecretAttribute && !in.IsScrambled &&
+		len(r.Instances) > 0 && !slices.ContainsFunc(r.Instances, lacksMark)
 }
 
 // peerAttributes refer from a security group or its rule to resources that the rule does not govern.

@@ -3,6 +3,7 @@ package outcome
 import (
 	"testing"
 
+	"github.com/posternhq/postern/internal/aws/placeholder"
 	"github.com/posternhq/postern/internal/sandbox"
 	"github.com/posternhq/postern/internal/sandbox/standin"
 )
@@ -45,6 +46,26 @@ func TestMadeUpValuesThatCouldDecide(t *testing.T) {
 	} {
 		input := sandbox.Input{Argument: test.argument, Attribute: test.attribute}
 		if got := couldDecide(sandbox.Dependent{Type: test.kind}, input); got != test.want {
+			t.Errorf("%+v: got %v", test, got)
+		}
+	}
+}
+
+func TestRecognizableSecretInPolicyIsLeftToTheTrace(t *testing.T) {
+	for _, test := range []struct {
+		kind, policy      string
+		isScrambled, want bool
+	}{
+		{"aws_api_gateway_rest_api", placeholder.Secret, false, false},
+		{"aws_api_gateway_rest_api_policy", placeholder.CIDR, false, false},
+		{"aws_vpc_endpoint", placeholder.Account, false, false},
+		{"aws_api_gateway_rest_api", placeholder.Secret, true, true},
+		{"aws_api_gateway_rest_api", "a part of the secret", false, true},
+		{"aws_iam_role_policy", placeholder.Secret, false, true},
+	} {
+		dependent := sandbox.Dependent{Type: test.kind, Instances: []map[string]any{{"policy": test.policy}}}
+		input := sandbox.Input{Argument: "policy", Attribute: standin.SecretAttribute, IsScrambled: test.isScrambled}
+		if got := couldDecide(dependent, input); got != test.want {
 			t.Errorf("%+v: got %v", test, got)
 		}
 	}
