@@ -75,6 +75,9 @@ func syntaxError(text []byte, err error) error {
 	if m := regexp.MustCompile(`^yaml: line (\d+): (.*)`).FindStringSubmatch(err.Error()); m != nil {
 		at.Line, _ = strconv.Atoi(m[1])
 		at.Message = m[2]
+		if at.Message == "did not find expected alphabetic or numeric character" {
+			at.Message = "* and & must be followed by the name of an anchor; to write a wildcard, put the value in quotes: '*'"
+		}
 		// The library counts lines from 0 in the errors of its parser, and from 1 in those of its scanner.
 		if strings.HasPrefix(at.Message, "did not find expected") {
 			at.Line++
