@@ -32,6 +32,8 @@ const (
 	MaxEndpointPolicy = 20480
 	// MaxIdentityPolicy applies to a managed policy.
 	MaxIdentityPolicy = 6144
+	// MaxRoleInlinePolicies applies to all inline policies of a role together.
+	MaxRoleInlinePolicies = 10240
 )
 
 // MaxSize returns the maximum size of a policy of this kind when saved, in

@@ -64,12 +64,10 @@ func (f kindFlag) loadFiles(g *cli.Globals, names ...string) (files []*policyben
 		if err != nil {
 			return nil, err
 		}
-		doc := loaded.doc
-		problems, _ := doc.Validate(f.of(doc))
-		for _, problem := range problems {
+		for _, problem := range f.problemsOf(loaded) {
 			cli.Fprintf(g.Stderr, "warning: %s: AWS would refuse this policy: %s\n", name, problem)
 		}
-		file, err := policybench.NewPolicy(name, doc, f.of(doc))
+		file, err := policybench.NewPolicy(name, loaded.doc, f.of(loaded.doc))
 		if err != nil {
 			return nil, err
 		}

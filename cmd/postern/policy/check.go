@@ -105,7 +105,7 @@ func (c *checkCmd) check(name string, text []byte) checkJSON {
 		}
 	}
 	kind := kinds[answer.Kind]
-	answer.Limit = kind.MaxSize()
+	answer.Limit = file.maxSize(kind)
 	if err != nil {
 		var e *policy.Error
 		if !errors.As(err, &e) {
@@ -116,7 +116,7 @@ func (c *checkCmd) check(name string, text []byte) checkJSON {
 	}
 	answer.Statements, answer.Size = doc.Statements(), doc.Size()
 	problems, warnings := lockout.Validate(doc, kind, "")
-	add("error", problems...)
+	add("error", file.withOwnLimit(kind, problems)...)
 	add("warning", warnings...)
 	add("warning", file.foreignStatements()...)
 	return answer

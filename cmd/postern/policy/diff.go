@@ -2,6 +2,7 @@ package policy
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
@@ -48,22 +49,15 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err := once(c.Old, c.New, c.Context); err != nil {
 		return err
 	}
-	oldFile, err := loadFile(g, c.Old)
+	oldFile, err := c.loadSide(g, c.Old)
 	if err != nil {
 		return err
 	}
-	newFile, err := loadFile(g, c.New)
+	newFile, err := c.loadSide(g, c.New)
 	if err != nil {
 		return err
 	}
 	old, changed := oldFile.doc, newFile.doc
-	for name, doc := range map[string]*policy.Document{c.Old: old, c.New: changed} {
-		if doc != nil {
-			if err := c.savable(name, doc); err != nil {
-				return err
-			}
-		}
-	}
 	options := diff.Options{Under: c.Under, Anonymous: c.Anonymous}
 	found := newMistakes(g, c.Context, old, changed)
 	if c.Context != "" {
@@ -78,7 +72,8 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 	}
 	namesResource := options.Under != "" || options.Given != nil && options.Given.Resource != ""
 	if api := diff.DeployedAPI(oldFile.owned(), newFile.owned()); api != "" && !namesResource && c.Kind != "endpoint" {
-		cli.Fprintf(g.Stderr, "execute-api:/ is taken to mean %s, the API of the other policy; for another API, use --under.\n", api)
+		cli.Fprintf(g.Stderr, "Only requests to %s are compared, because one policy is deployed there; "+
+			"for another API, use --under.\n", api)
 		options.Under = api
 	}
 	result, err := diff.Compare(old, changed, options)
@@ -97,6 +92,18 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 		return cli.ExitCouldNot
 	}
 	return found.exit()
+}
+
+// loadSide reads one of the compared policies. An API without a policy is the same as an empty file.
+func (c *diffCmd) loadSide(g *cli.Globals, name string) (policyFile, error) {
+	file, err := loadFile(g, name)
+	switch {
+	case errors.Is(err, errNoPolicy):
+		return policyFile{}, nil
+	case err != nil || file.doc == nil:
+		return file, err
+	}
+	return file, c.savable(name, file)
 }
 
 func (c *diffCmd) live(ctx context.Context, g *cli.Globals) error {

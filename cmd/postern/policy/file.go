@@ -68,7 +68,7 @@ func (f kindFlag) loadSavable(g *cli.Globals, name string) (policyFile, error) {
 	if file.doc == nil {
 		return policyFile{}, fmt.Errorf("%s: the file is empty", name)
 	}
-	return file, f.savable(name, file.doc)
+	return file, f.savable(name, file)
 }
 
 // load reads and compiles the policy in a file.
@@ -88,13 +88,19 @@ func (f kindFlag) load(g *cli.Globals, name string) (*policy.Program, error) {
 	return program, nil
 }
 
+// problemsOf returns the reasons why the cluster would refuse to save a policy.
+func (f kindFlag) problemsOf(file policyFile) []policy.Problem {
+	kind := f.of(file.doc)
+	problems, _ := file.doc.Validate(kind)
+	return file.withOwnLimit(kind, problems)
+}
+
 // savable returns an error if the cluster would refuse to save the policy. It checks the size only if
 // --kind is given explicitly, because people also evaluate oversized policies before splitting them.
-func (f kindFlag) savable(name string, doc *policy.Document) error {
-	kind := f.of(doc)
-	problems, _ := doc.Validate(kind)
+func (f kindFlag) savable(name string, file policyFile) error {
+	problems := f.problemsOf(file)
 	if f.Kind == "auto" || f.Kind == "" {
-		problems = slices.DeleteFunc(problems, func(p policy.Problem) bool { return p.Line == 0 })
+		problems = slices.DeleteFunc(problems, isAboutSize)
 	}
 	if len(problems) == 0 {
 		return nil
@@ -105,6 +111,29 @@ func (f kindFlag) savable(name string, doc *policy.Document) error {
 	}
 	return fmt.Errorf("%s: this policy can't be saved: %s%s", name, problems[0], more)
 }
+
+// maxSize returns the size limit of the file's policy.
+func (f policyFile) maxSize(kind policy.Kind) int {
+	if f.isOfRole && kind == policy.IdentityPolicy {
+		return policy.MaxRoleInlinePolicies
+	}
+	return kind.MaxSize()
+}
+
+// withOwnLimit applies the file's size limit in place of the usual limit of its kind.
+func (f policyFile) withOwnLimit(kind policy.Kind, problems []policy.Problem) []policy.Problem {
+	limit := f.maxSize(kind)
+	if limit == kind.MaxSize() {
+		return problems
+	}
+	problems = slices.DeleteFunc(problems, isAboutSize)
+	if size := f.doc.Size(); size > limit {
+		problems = append(problems, policy.Problem{Message: fmt.Sprintf("policy size %d exceeds the maximum limit of %d", size, limit)})
+	}
+	return problems
+}
+
+func isAboutSize(p policy.Problem) bool { return p.Line == 0 }
 
 // loadFile reads the policy in a file, and warns about the errors that would make a command's result misleading.
 func loadFile(g *cli.Globals, name string) (policyFile, error) {

@@ -29,12 +29,16 @@ var unquotedExpression = pattern.Lazy(`"\s*:\s*\$\{`)
 
 var yamlStart = pattern.Lazy(`(?m)^Statement:`)
 
+var errNoPolicy = errors.New("the API has no resource policy")
+
 // attachment is what a file says about the place of its policy. Its fields are empty if the file does not say.
 type attachment struct {
 	// kind is a value of --kind.
 	kind string
 	// owner is the ID of the API whose resource policy this is.
 	owner string
+	// isOfRole is true for an inline policy of a role, which may be longer than a managed policy.
+	isOfRole bool
 }
 
 // policyText is the JSON of a policy.
@@ -64,7 +68,7 @@ func findPolicy(text []byte) (policyText, error) {
 		attachment
 	}{
 		{root.Get("policy"), attachmentToAPI(root)},
-		{root.Get("PolicyDocument"), attachment{kind: "identity"}},
+		{root.Get("PolicyDocument"), attachment{kind: "identity", isOfRole: root.Get("RoleName") != nil}},
 		{root.Get("PolicyVersion").Get("Document"), attachment{kind: "identity"}},
 	} {
 		if output.policy != nil {
@@ -83,7 +87,7 @@ func findPolicy(text []byte) (policyText, error) {
 		}
 		return policyText{json: found}, err
 	case root.Get("id") != nil && root.Get("createdDate") != nil:
-		return policyText{}, errors.New("the API has no resource policy")
+		return policyText{}, errNoPolicy
 	case root.Get("Resources") != nil:
 		return policyText{}, errors.New("this is a CloudFormation template, not a policy: " + fromTemplate)
 	case hclStart().Match(text):

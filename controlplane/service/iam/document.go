@@ -13,7 +13,7 @@ import (
 const (
 	// The inline limits apply to the total size of all inline policies of a user, role or group.
 	maxUserInline  = 2048
-	maxRoleInline  = 10240
+	maxRoleInline  = policy.MaxRoleInlinePolicies
 	maxGroupInline = 5120
 	maxTrustPolicy = 2048
 )

@@ -1,6 +1,7 @@
 package diff
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -31,26 +32,32 @@ type Owned struct {
 	Owner string
 }
 
-// DeployedAPI returns the value of Options.Under for comparing a deployed policy with a source, in either order. AWS replaces
-// execute-api:/ with the API's ARN when it stores a policy. The result is empty unless exactly one of the policies has that short
-// form, and the other policy has an owner or adds the ARN of exactly one API.
+// DeployedAPI returns the value of Options.Under for comparing a deployed policy with a source, in either order. A resource policy
+// decides only the requests to its own API, and AWS replaces execute-api:/ with that API's ARN when it stores the policy. The
+// result is empty unless the policies show exactly one such API.
 func DeployedAPI(source, deployed Owned) string {
+	if source.Owner != "" && deployed.Owner != "" && source.Owner != deployed.Owner {
+		return ""
+	}
 	if deployed.hasShortForm() {
 		source, deployed = deployed, source
 	}
-	if !source.hasShortForm() || deployed.hasShortForm() {
-		return ""
-	}
+	owner := cmp.Or(deployed.Owner, source.Owner)
 	written := source.sortedResources()
-	var apis []string
-	for _, resource := range deployed.sortedResources() {
+	var own, added []string
+	for _, resource := range slices.Concat(written, deployed.sortedResources()) {
 		before, id, ok := CutAPI(resource)
-		if ok && deployed.Owner != "" {
-			return before + deployed.Owner + "/"
+		_, isWritten := slices.BinarySearch(written, resource)
+		switch {
+		case ok && id == owner:
+			own = append(own, before+id+"/")
+		case ok && !isWritten:
+			added = append(added, before+cmp.Or(owner, id)+"/")
 		}
-		if _, isShared := slices.BinarySearch(written, resource); ok && !isShared {
-			apis = append(apis, before+id+"/")
-		}
+	}
+	apis := own
+	if len(own) == 0 && source.hasShortForm() && !deployed.hasShortForm() {
+		apis = added
 	}
 	if apis = slices.Compact(apis); len(apis) != 1 {
 		return ""

@@ -35,7 +35,9 @@ func TestDeployedAPI(t *testing.T) {
 		{"two APIs", allowing("", short), allowing("", orders+"*", users+"*"), ""},
 		{"copied from another API", allowing("", short), allowing("zz11zz22zz", orders+"*"), users},
 		{"two sources", allowing("", short), allowing("", short, orders+"*"), ""},
-		{"two deployed policies", allowing("", users+"*"), allowing("k3v9x0q2ab", orders+"*"), ""},
+		{"a source for all APIs", allowing("", "arn:aws:execute-api:*:*:*"), allowing("k3v9x0q2ab", orders+"*"), orders},
+		{"copied from another account", allowing("", "arn:aws:execute-api:*:444455556666:*"), allowing("zz11zz22zz", orders+"*"), ""},
+		{"two owners", allowing("zz11zz22zz", users+"*"), allowing("k3v9x0q2ab", orders+"*"), ""},
 		{"no policy", allowing("", short), Owned{}, ""},
 	} {
 		forward, backward := DeployedAPI(tt.source, tt.deployed), DeployedAPI(tt.deployed, tt.source)
