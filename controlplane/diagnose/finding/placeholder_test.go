@@ -96,10 +96,11 @@ func TestKnownStatementsDecideBesideMadeUpValues(t *testing.T) {
 		})
 	}
 	for name, e := range map[string]edit{
-		"a Deny that cannot apply": withDeny("{StringEquals: {aws:Referer: " + placeholder.Secret + "}, Bool: {aws:SecureTransport: false}}"),
-		"a listed caller":          withDeny("{StringNotEquals: {aws:SourceVpce: [!Ref Endpoint, " + placeholder.Secret + "]}}"),
-		"a partner's account":      withAllowFor("'arn:aws:iam::" + placeholder.Secret + ":root'"),
-		"a partner's ARN":          withAllowFor(placeholder.Secret),
+		"a Deny that cannot apply": withDeny("{StringEquals: {aws:Referer: " + placeholder.Secret + "}, " +
+			"Bool: {aws:SecureTransport: false}}"),
+		"a listed caller":     withDeny("{StringNotEquals: {aws:SourceVpce: [!Ref Endpoint, " + placeholder.Secret + "]}}"),
+		"a partner's account": withAllowFor("'arn:aws:iam::" + placeholder.Secret + ":root'"),
+		"a partner's ARN":     withAllowFor(placeholder.Secret),
 	} {
 		t.Run(name, func(t *testing.T) {
 			if report := c.check(t, e); report.Result().Status() != evidence.Observed {

@@ -79,7 +79,8 @@ func (t *trace) followRequest(p *adminv1.ConnectionPath, at arrival) error {
 // followDryRun adds to p the hops of one outcome at the edges, and the hops behind the API.
 func (t *trace) followDryRun(p *adminv1.ConnectionPath, run *dryRun) error {
 	if reason := run.result.GetNoConnection(); reason != "" {
-		addHops(p, reach.Hop{Kind: hopkind.Edge, Subject: run.probe.GetEndpoint(), Faults: stoppingStep(run.result).GetFaults(), Detail: reason})
+		faults := stoppingStep(run.result).GetFaults()
+		addHops(p, reach.Hop{Kind: hopkind.Edge, Subject: run.probe.GetEndpoint(), Faults: faults, Detail: reason})
 		p.ConnectionFails = t.balancers == 0 && t.verifier == nil
 		return nil
 	}
@@ -109,7 +110,8 @@ func (t *trace) followDryRun(p *adminv1.ConnectionPath, run *dryRun) error {
 	for _, step := range run.result.GetSteps() {
 		hop := t.hopOfStep(step, run)
 		stops := step.GetOutcome() == edgev1.StepOutcome_STEP_OUTCOME_STOPS
-		if policies.unknown != nil && (hop.Kind == hopkind.Policies || hop.Kind == hopkind.Authorizer || stops && hop.Kind == hopkind.Caller) {
+		dependsOnPolicies := hop.Kind == hopkind.Policies || hop.Kind == hopkind.Authorizer || stops && hop.Kind == hopkind.Caller
+		if policies.unknown != nil && dependsOnPolicies {
 			addHops(p, *policies.unknown)
 			// Whether credentials would help depends on the unknown value too.
 			if stops || hop.Kind == hopkind.Authorizer {
