@@ -106,7 +106,9 @@ func couldDecide(r sandbox.Dependent, in sandbox.Input) bool {
 // treats only its statement as unknown.
 func isJudgedByTrace(r sandbox.Dependent, in sandbox.Input) bool {
 	isOnPath := strings.HasPrefix(r.Type, "aws_api_gateway_") || strings.HasPrefix(r.Type, "aws_vpc_endpoint")
-	lacksMark := func(attributes map[string]any) bool { return !placeholder.OccursIn(fmt.Sprint(attributes[in.Argument])) }
+	lacksMark := func(attributes map[string]any) bool {
+		return !placeholder.OccursIn(fmt.Sprint(attributes[in.Argument]))
+	}
 	return isOnPath && in.Argument == "policy" && in.Attribute == standin.SecretAttribute && !in.IsScrambled &&
 		len(r.Instances) > 0 && !slices.ContainsFunc(r.Instances, lacksMark)
 }
