@@ -245,6 +245,8 @@ func (f *apiBalancer) recordHealth(n *member, ok bool) {
 
 // closeUnhealthyConns closes the connections to unhealthy nodes, provided that some other node is healthy. If no node is
 // healthy, it closes those to paused nodes, provided that some other node can still report its status.
+//
+// A node that is stopping fails its health checks while it finishes its requests, and closes its connections itself.
 func (f *apiBalancer) closeUnhealthyConns() {
 	lost := f.nodes()
 	if !slices.ContainsFunc(lost, isAwake) {
@@ -256,7 +258,7 @@ func (f *apiBalancer) closeUnhealthyConns() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, n := range lost {
-		if f.failedChecks[n] >= maxFailedChecks {
+		if _, leaving := n.flags(); !leaving && f.failedChecks[n] >= maxFailedChecks {
 			for conn := range f.conns[n] {
 				_ = conn.Close()
 			}

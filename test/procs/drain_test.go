@@ -1,6 +1,9 @@
 package procs_test
 
 import (
+	"errors"
+	"io"
+	"net/http"
 	"os/exec"
 	"testing"
 	"time"
@@ -46,6 +49,64 @@ func TestStopBreaksNoCall(t *testing.T) {
 	calls.Stop()
 	calls.CheckUnbroken(t)
 	calls.CheckKept(t, c.Nodes[0].API)
+}
+
+// TestRestartFinishesSlowCall checks that the cluster's API address keeps the connections to a node that is stopping,
+// although the node fails its health checks.
+func TestRestartFinishesSlowCall(t *testing.T) {
+	// slowCall is longer than two health checks, and shorter than the time that a stopping node gives to a call.
+	const slowCall = 5 * time.Second
+	c := up(t, t.TempDir(), "--edges", "1")
+	eventually(t, "a call at n1 while n1 stops", func() error {
+		finish := beginCall(t, c.addresses.API)
+		restart := exec.CommandContext(within(t, patience), binary, "cluster", "restart", "--dir", c.dir, "n1")
+		if err := restart.Start(); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(slowCall)
+		response, err := finish()
+		if err := errors.Join(err, restart.Wait()); err != nil {
+			t.Fatal(err)
+		}
+		if response.StatusCode != http.StatusCreated {
+			t.Fatalf("got status %d, want %d", response.StatusCode, http.StatusCreated)
+		}
+		if !response.Close {
+			return errors.New("the response is not from a node that is stopping")
+		}
+		return nil
+	})
+}
+
+// beginCall begins to create an API, and returns once a node reads the request's body. The function finish sends the
+// rest of the body.
+func beginCall(t *testing.T, address string) (finish func() (*http.Response, error)) {
+	t.Helper()
+	body, send := io.Pipe()
+	request, err := http.NewRequestWithContext(within(t, patience), http.MethodPost, "http://"+address+"/restapis", body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	request.Header.Set("Expect", "100-continue")
+	client := &http.Client{Transport: &http.Transport{ExpectContinueTimeout: patience}}
+	t.Cleanup(client.CloseIdleConnections)
+	var response *http.Response
+	failure := make(chan error, 1)
+	go func() {
+		var err error
+		if response, err = client.Do(request); err == nil {
+			err = response.Body.Close()
+		}
+		failure <- err
+	}()
+	if _, err := io.WriteString(send, `{"name": `); err != nil {
+		t.Fatal(errors.Join(err, <-failure))
+	}
+	return func() (*http.Response, error) {
+		_, err := io.WriteString(send, `"slow"}`)
+		err = errors.Join(err, send.Close(), <-failure)
+		return response, err
+	}
 }
 
 // TestStopOfDevBreaksNoCall checks the same for a cluster in one process: calls in
