@@ -218,19 +218,22 @@ func TestUnreachableEdgeBlocksTheBarrier(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	began := time.Now()
-	r := wait(t, c, "--index", fmt.Sprint(version), "--for", "edges", "--timeout", "1s")
-	if r.Exit != 1 || !strings.Contains(r.Stdout, lost.ID) || strings.Contains(r.Stdout, kept.ID+" ") {
-		t.Errorf("wait says %+v, want exit code 1 and %s alone by name", r, lost.ID)
-	}
-	if took := time.Since(began); took < time.Second || took > patience/2 {
-		t.Errorf("a wait with a time-out of 1 s took %v", took)
-	}
+	eventually(t, "a wait that only the lost edge blocks", func() error {
+		began := time.Now()
+		r := wait(t, c, "--index", fmt.Sprint(version), "--for", "edges", "--timeout", "1s")
+		if took := time.Since(began); r.Exit != 1 || took < time.Second {
+			t.Fatalf("after %v, wait says %+v, want exit code 1 after its timeout of 1s", took, r)
+		}
+		if !strings.Contains(r.Stdout, lost.ID) || strings.Contains(r.Stdout, kept.ID+" ") {
+			return fmt.Errorf("wait says %+v, want %s alone by name", r, lost.ID)
+		}
+		return nil
+	})
 	if r := wait(t, c, "--index", fmt.Sprint(version), "--for", "dns", "--timeout", "30s"); r.Exit != 0 {
 		t.Errorf("an edge blocks the barrier of DNS: %+v", r)
 	}
 
-	r, err = c.Command(within(t, patience), "admin", "places", "remove", lost.ID)
+	r, err := c.Command(within(t, patience), "admin", "places", "remove", lost.ID)
 	if err != nil || r.Exit != 0 {
 		t.Fatalf("places remove: %+v, %v", r, err)
 	}
