@@ -91,17 +91,24 @@ test: ## Everyday: the unit tests and one cluster of real processes; needs only 
 PARTLY_QUICK = $(shell git grep -lE 'testing\.Short|postern/test/(optional|moto|powerloss)"' -- '*.go' ':!test' | \
 	xargs -n 1 dirname | sort -u | sed 's,^,./,')
 # SLOW lists the packages in which `make test` leaves something out, starting with the longest.
-SLOW = ./test/release ./test/terraform ./test/procs ./test/readme ./test/stacks ./chaos \
+SLOW = ./test/release ./test/terraform ./test/procs ./test/readme ./test/stacks \
 	$(filter-out $(QUICK_UNDER_TEST),$(filter ./test/%,$(TESTED))) $(PARTLY_QUICK)
 # Packages that `make test-slow` leaves out.
 EXCEPT ?=
+# Packages that run before the others, and one at a time. An experiment needs a core of its own, or it is inconclusive.
+ALONE = ./chaos
+SELECTED = $(filter-out $(EXCEPT),$(SLOW))
 
-# -count=1 keeps go test from reusing a result, because it does not know that a suite depends on the binary.
+# $(call run-slow,JOBS,PACKAGES) tests the packages, if there are any. -count=1 keeps go test from reusing a result,
+# because it does not know that a suite depends on the binary.
+run-slow = $(if $(2),POSTERN_TEST_BINARY="$(CURDIR)/bin/test/postern" $(GO) test $(FAST_TOOLS) -p $(1) -count=1 -vet=off \
+	-timeout 30m -exec "'$(CURDIR)/bin/test/slowonly' '$(CURDIR)/test'" $(TESTFLAGS) $(2))
+
 .PHONY: test-slow
 test-slow: ## Tests: the tests that `make test` leaves out; SLOW=./test/procs runs one package
 	$(GO) build $(FAST_TOOLS) -ldflags='-s -w' -o bin/test/ ./cmd/postern ./test/slowonly
-	@POSTERN_TEST_BINARY="$(CURDIR)/bin/test/postern" $(GO) test $(FAST_TOOLS) -p 3 -count=1 -vet=off -timeout 30m \
-		-exec "'$(CURDIR)/bin/test/slowonly' '$(CURDIR)/test'" $(TESTFLAGS) $(filter-out $(EXCEPT),$(SLOW))
+	@$(call run-slow,1,$(filter $(ALONE),$(SELECTED)))
+	@$(call run-slow,3,$(filter-out $(ALONE),$(SELECTED)))
 
 .PHONY: test-all
 test-all: test test-slow ## Tests: every test
