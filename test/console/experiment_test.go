@@ -35,7 +35,9 @@ func TestExperiment(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	file, door := filepath.Join(dir, "shop.yaml"), filepath.Join(dir, "door")
+	// The outcome shows the file's name, which must wrap in a narrow window.
+	file := filepath.Join(dir, "the_shop_stays_open_while_the_disk_of_its_only_node_is_slow.yaml")
+	door := filepath.Join(dir, "door")
 	text := strings.ReplaceAll(`title: The shop stays open
 steady-state-hypothesis:
   title: There is a door
