@@ -24,6 +24,7 @@ import (
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	elbv2v1 "github.com/posternhq/postern/proto/postern/elbv2/v1"
 	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
+	"github.com/posternhq/postern/test/crashing"
 	"github.com/posternhq/postern/test/poll"
 )
 
@@ -360,4 +361,11 @@ func TestTargetGetsOnlyWholeBodies(t *testing.T) {
 			t.Errorf("the target accepted %d bytes of a body of %d", len(got), length)
 		}
 	}
+}
+
+func TestCrashingHandlerRunsOnce(t *testing.T) {
+	target := crashing.NewBackend(t)
+	l := newLab(t, loadbalancer.HTTP, serveTarget(t, "10.0.0.1", target.ServeHTTP))
+	l.awaitHealth("healthy")
+	target.Check(t, &http.Transport{DisableKeepAlives: true}, l.url)
 }

@@ -18,19 +18,20 @@ import (
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/requestfeed"
+	"github.com/posternhq/postern/internal/resend"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
 // transport holds the connections from one network interface of a load balancer to HTTP targets. A changed
 // balancer gets new transports, so that no request reuses a connection that a security group now forbids.
-type transport struct{ http.Transport }
+type transport = resend.Transport
 
 // pathKey is the context key of the path along which a request reaches its target.
 type pathKey struct{}
 
 func (s *Server) newTransport(b *balancer) *transport {
 	idle := b.idleTimeout()
-	return &transport{http.Transport{
+	return resend.NewTransport(&http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			path, _ := ctx.Value(pathKey{}).(*edgev1.Path)
 			conn, err := s.dial(ctx, path)
@@ -46,7 +47,7 @@ func (s *Server) newTransport(b *balancer) *transport {
 		MaxIdleConnsPerHost:    64,
 		MaxResponseHeaderBytes: maxResponseHeaderBytes,
 		DisableCompression:     true,
-	}}
+	})
 }
 
 // flushInterval lets the headers and the body of a response share a write. Responses of unknown length are flushed at once.

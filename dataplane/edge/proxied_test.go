@@ -17,6 +17,7 @@ import (
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
+	"github.com/posternhq/postern/test/crashing"
 	"github.com/posternhq/postern/test/poll"
 )
 
@@ -233,4 +234,12 @@ func BenchmarkProxied(b *testing.B) {
 		}
 	})
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "req/s")
+}
+
+func TestCrashingHandlerRunsOnce(t *testing.T) {
+	backend := crashing.NewBackend(t)
+	r := start(t, proxied(newWorld(), backend.URL), quiet)
+	client := r.client(clientA, eniA)
+	defer client.CloseIdleConnections()
+	backend.Check(t, client.Transport, strings.TrimSuffix(proxyURL, "/"))
 }

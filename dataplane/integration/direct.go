@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/dataplane/http1"
+	"github.com/posternhq/postern/internal/resend"
 )
 
 const (
@@ -93,40 +94,37 @@ func (d *direct) serves(r *http.Request) bool {
 	return true
 }
 
-// RoundTrip makes the call. See resender for which requests are retried.
+// RoundTrip makes the call on at most one idle connection, and then on at most one new connection.
 func (d *direct) RoundTrip(r *http.Request) (*http.Response, error) {
-	ctx := r.Context()
-	to := origin{r.URL.Scheme, r.URL.Host}
-	safe := idempotent(r)
-	for out := r; ; {
-		l, reused := d.take(to, safe), true
-		if l == nil {
-			var err error
-			if l, err = d.connect(ctx, r); err != nil {
-				return nil, err
-			}
-			reused = false
-		}
+	safe := resend.IsSafe(r.Method)
+	if l := d.take(origin{r.URL.Scheme, r.URL.Host}, safe); l != nil {
 		sent := l.conn.wire.written.Load()
-		res, err := d.exchange(l, out)
-		switch {
-		case err == nil:
-			return res, nil
-		case !reused && safe, ctx.Err() != nil, errors.Is(err, errLink):
+		res, err := d.exchange(l, r)
+		if isFinal(r, err) {
+			return res, err
+		}
+		mayRepeat := safe && !l.received || l.conn.untouched(sent)
+		if !mayRepeat {
+			return nil, notRepeated(err)
+		}
+		if r, err = resend.Rewind(r); err != nil {
 			return nil, err
-		case reused && (safe && !l.received || l.conn.untouched(sent)):
-			if r.GetBody != nil {
-				out = r.WithContext(ctx)
-				if out.Body, err = r.GetBody(); err != nil {
-					return nil, err
-				}
-			}
-		case safe:
-			return nil, err
-		default:
-			return nil, fmt.Errorf("%w; the request was not sent again, because the backend may have processed it", err)
 		}
 	}
+	l, err := d.connect(r.Context(), r)
+	if err != nil {
+		return nil, err
+	}
+	res, err := d.exchange(l, r)
+	if safe || isFinal(r, err) {
+		return res, err
+	}
+	return nil, notRepeated(err)
+}
+
+// isFinal reports whether the result of an exchange says nothing about a broken connection.
+func isFinal(r *http.Request, err error) bool {
+	return err == nil || r.Context().Err() != nil || errors.Is(err, errLink)
 }
 
 // exchange sends a request and reads the header of its response. After an error the

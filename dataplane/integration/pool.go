@@ -15,6 +15,7 @@ import (
 	"github.com/posternhq/postern/dataplane/spool"
 	"github.com/posternhq/postern/internal/aws/backendtls"
 	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/resend"
 )
 
 // Config configures a Pool.
@@ -86,9 +87,7 @@ const (
 
 func (p *Pool) resender(shown []tls.Certificate, verifier backendtls.Verifier) *resender {
 	dial := dialer{network: p.cfg.Network, certificates: shown, verifier: verifier, clusterCAs: p.cfg.ClusterCAs}
-	once := transport(dial)
-	once.DisableKeepAlives = true
-	return &resender{direct: &direct{dial: dial, once: onceTimeout}, again: transport(dial), once: once}
+	return &resender{direct: &direct{dial: dial, once: onceTimeout}, portable: resend.NewTransport(transport(dial))}
 }
 
 func transport(dial dialer) *http.Transport {

@@ -283,7 +283,6 @@ func TestIdempotentRequestIsSentAgain(t *testing.T) {
 		{"GET", nil},
 		{"PUT", nil},
 		{"DELETE", nil},
-		{"POST", http.Header{"Idempotency-Key": {"1"}}},
 	} {
 		t.Run(test.method, func(t *testing.T) {
 			b := newCloser(t, false, map[int]string{1: silently})

@@ -25,6 +25,7 @@ import (
 
 	"github.com/posternhq/postern/internal/aws/awsmodel"
 	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/resend"
 )
 
 // Config configures a Forwarder.
@@ -106,7 +107,7 @@ func New(cfg Config) *Forwarder {
 	}
 	f.proxy = &httputil.ReverseProxy{
 		Rewrite: rewrite,
-		Transport: &http.Transport{
+		Transport: resend.NewTransport(&http.Transport{
 			DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 				ctx, cancel := context.WithTimeout(ctx, connectPatience)
 				defer cancel()
@@ -122,7 +123,7 @@ func New(cfg Config) *Forwarder {
 			ResponseHeaderTimeout: responsePatience,
 			MaxIdleConnsPerHost:   idleConns,
 			IdleConnTimeout:       idleTime,
-		},
+		}),
 		// Flush immediately, so that streamed events are not delayed.
 		FlushInterval: -1,
 		ModifyResponse: func(answer *http.Response) error {

@@ -25,6 +25,7 @@ import (
 	"github.com/posternhq/postern/internal/aws/sigv4"
 	"github.com/posternhq/postern/internal/freeport"
 	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/resend"
 	"github.com/posternhq/postern/test/poll"
 )
 
@@ -229,7 +230,7 @@ func TestLongPoll(t *testing.T) {
 		if err := f.Serve(w, httptest.NewRequest("POST", "/", strings.NewReader("{}")), "sqs"); err != nil || w.Body.String() != "a message" {
 			t.Errorf("Serve = %v with body %q, want the target's message", err, w.Body)
 		}
-		f.proxy.Transport.(*http.Transport).CloseIdleConnections()
+		f.proxy.Transport.(*resend.Transport).CloseIdleConnections()
 		close(network.conns)
 		_ = server.Close()
 	})
