@@ -30,7 +30,7 @@ linters:
       - path: dataplane/listen/connection\.go
         text: SA1019
       # The limit is signed on FreeBSD.
-      - path: cmd/postern/doctor/system_unix\.go
+      - path: internal/fairshare/files_unix\.go
         linters: [unconvert]
       # Closing what was only read, and answers to clients that have gone.
       - linters: [errcheck]

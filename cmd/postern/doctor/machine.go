@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/posternhq/postern/controlplane/cluster"
+	"github.com/posternhq/postern/internal/fairshare"
 	"github.com/posternhq/postern/internal/pattern"
 )
 
@@ -39,7 +40,7 @@ func ports(ctx context.Context) finding {
 const leastFiles = 4096
 
 func openFiles() finding {
-	limit, known := fileLimit()
+	limit, known := fairshare.SystemFileLimit()
 	switch {
 	case !known:
 		return good("open files", "this system has no limit")

@@ -9,13 +9,6 @@ import (
 	"syscall"
 )
 
-// fileLimit returns how many files a process may open. Go raises the soft limit to the hard one.
-func fileLimit() (uint64, bool) {
-	var limit syscall.Rlimit
-	err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit)
-	return uint64(limit.Max), err == nil // The limit is signed on FreeBSD.
-}
-
 // userOf returns who owns a file.
 func userOf(file string) (id int, known bool) {
 	info, err := os.Stat(file)
