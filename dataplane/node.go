@@ -88,7 +88,7 @@ type Config struct {
 	// Denials is how many recently denied requests the edge stores, so that it can explain them later. Zero
 	// means edge.DefaultDenials, and a negative number stores none.
 	Denials int
-	// BodyMemory limits the memory for bodies of signed requests, and separately for responses, in bytes; 0
+	// BodyMemory limits the memory for the bodies of requests, and separately for responses, in bytes; 0
 	// means edge.DefaultBodyMemory.
 	BodyMemory int64
 	// APILog receives the logs of APIs. If it is nil, the logs are available only through "postern logs".

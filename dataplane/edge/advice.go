@@ -41,7 +41,7 @@ var advice = [firstFault]string{
 		"The key must be enabled, and belong to a usage plan that has this stage.",
 	throttled:          "Call less often, or raise the limits of the method, of the usage plan or of the account.",
 	quotaExceeded:      "Wait for the next period of the quota, or raise the quota of the usage plan.",
-	bodyMemoryFull:     "Try again. The edge reads many signed bodies at once; --body-memory gives it more memory for them.",
+	shareUsedUp:        "Try again. The edge's log names the resource that has run short.",
 	headersTooLong:     "Send fewer or shorter headers: 10,240 bytes in all, for a private API 8,000.",
 	urlTooLong:         "Send a shorter URL: 10,240 bytes, for private and edge-optimized APIs 8,192.",
 	bodyTooLong:        "Send at most 10 MB.",

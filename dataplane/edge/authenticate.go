@@ -64,14 +64,14 @@ func (q *request) verifySignature(r *http.Request) verdict {
 	}
 	body := sigv4.Empty
 	if sigv4.NeedsBody(r) && r.ContentLength != 0 {
-		if v := q.bufferSignedBody(r); v != allowed {
+		if v := q.hashSignedBody(); v != allowed {
 			return v
 		}
 		if c.Session != nil && !clock.Now().Before(c.Session.ExpiresAt) {
 			// The token may have expired while the client was sending the body.
 			return expiredToken
 		}
-		body = q.body.sum
+		body = q.bodySum
 	}
 	if err := q.verifier.Verify(q.withOriginalMethod(r), (*sigv4.Key)(key), body); err != nil {
 		return q.signatureErrorVerdict(err)

@@ -18,6 +18,7 @@ import (
 	"github.com/posternhq/postern/dataplane/vpce"
 	"github.com/posternhq/postern/internal/aws/sigv4"
 	"github.com/posternhq/postern/internal/delivery"
+	"github.com/posternhq/postern/internal/fairshare"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
@@ -236,7 +237,7 @@ func TestRevokedWhileTheBodyComes(t *testing.T) {
 	if res := slowly(delivery.Update{Index: 3, Removed: []string{"key/" + bob.id}}); res.Code != 403 {
 		t.Errorf("revoked: %d %s", res.Code, res.Body)
 	}
-	if held := e.memory.Size(); held != 0 {
+	if held := e.shared.unverified.Used() + e.cfg.Backends.Requests().MemoryUsed(); held != 0 {
 		t.Errorf("%d bytes are still held", held)
 	}
 }
@@ -284,7 +285,7 @@ func TestBodyMemory(t *testing.T) {
 	w.signedMethods()
 	bob := w.user(account, "bob", document("Allow", ""))
 	e := w.edge(t)
-	e.memory.Limit = 100
+	e.shared.unverified = fairshare.UnverifiedBodies(100, 100)
 	post := func(size int, once func()) int {
 		r := bob.request(t, "POST", petsURL, strings.Repeat("x", size))
 		r.Body = io.NopCloser(io.MultiReader(io.LimitReader(r.Body, 60), &during{r.Body, once}))
@@ -303,7 +304,7 @@ func TestBodyMemory(t *testing.T) {
 	}); got != 201 {
 		t.Errorf("with all the room: %d", got)
 	}
-	if held := e.memory.Size(); held != 0 {
+	if held := e.shared.unverified.Used() + e.cfg.Backends.Requests().MemoryUsed(); held != 0 {
 		t.Errorf("%d bytes are still held", held)
 	}
 }

@@ -131,7 +131,7 @@ func (q *request) authorizerCacheFreshness() authorizer.Freshness {
 func (e *Edge) callLambdaAuthorizer(q *request, r *http.Request, c *policy.Combination) verdict {
 	begin := time.Now()
 	// Time spent in the function does not count as the edge's processing time.
-	defer func() { q.body.waited += time.Since(begin) }()
+	defer func() { q.waited += time.Since(begin) }()
 	q.addForwardedHeaders(r)
 	in, identity, v := q.extractIdentitySources(r)
 	if v != allowed {

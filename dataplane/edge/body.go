@@ -1,56 +1,88 @@
 package edge
 
 import (
-	"crypto/sha256"
+	"context"
 	"errors"
-	"io"
 	"net/http"
 	"time"
 
-	"github.com/posternhq/postern/dataplane/integration"
-	"github.com/posternhq/postern/internal/aws/sigv4"
-	"github.com/posternhq/postern/internal/bodies"
+	"github.com/posternhq/postern/dataplane/spool"
+	"github.com/posternhq/postern/internal/fairshare"
 )
 
 // DefaultBodyMemory is the default of Config.BodyMemory, in bytes.
-const DefaultBodyMemory = 256 << 20
+const DefaultBodyMemory = spool.DefaultMemory
 
-// bufferedBody holds the body of a signed request after it has been read.
-type bufferedBody struct {
-	read bool
-	sum  sigv4.Payload
-	// waited is how long the client took to send the body.
-	waited time.Duration
-	// share is the part of the edge's body memory that is reserved for this body.
-	share bodies.Share
-}
-
-// bufferSignedBody reads a signed request's body into memory, because verifying the signature requires it. The body
-// is read only once, and the backend later gets the stored copy. releaseBodyMemory frees the memory.
-func (q *request) bufferSignedBody(r *http.Request) verdict {
-	if q.body.read {
+// hashSignedBody receives a signed request's body, because verifying the signature requires it.
+func (q *request) hashSignedBody() verdict {
+	if q.isBodyHashed {
 		return allowed
 	}
-	if r.ContentLength > integration.MaxBody {
-		return bodyTooLong
+	quota := q.shared.unverified.Claim(q.api.ID + "/" + q.claimedCaller.AccessKeyID)
+	defer quota.Release()
+	began := time.Now()
+	err := q.body.Receive(q.api.ID, &quota)
+	q.waited += time.Since(began)
+	if err == nil {
+		q.bodySum, err = q.body.SHA256()
 	}
-	q.body.share = q.memory.Share(q.claimedCaller.AccessKeyID)
-	begin := time.Now()
-	text, err := integration.ReadAll(q.body.share.Reader(io.LimitReader(r.Body, integration.MaxBody+1)), r.ContentLength)
-	q.body.waited = time.Since(begin)
-	switch {
-	case errors.Is(err, bodies.ErrLimit):
-		q.reason = err.Error()
-		return bodyMemoryFull
-	case len(text) > integration.MaxBody:
-		return bodyTooLong
-	case err != nil:
-		q.signatureError, q.reason = signatureMismatchMessage, "reading the body failed: "+err.Error()
+	q.isBodyHashed = err == nil
+	v := q.verdictForBody(err)
+	if v == bodyInvalid {
+		q.signatureError = signatureMismatchMessage
 		return badSignature
 	}
-	integration.InMemory(r, text)
-	q.body.read, q.body.sum = true, sha256.Sum256(text)
-	return allowed
+	return v
 }
 
-func (q *request) releaseBodyMemory() { q.body.share.Release() }
+// receiveBody receives and decompresses the body, unless nothing needs it.
+func (q *request) receiveBody(r *http.Request) verdict {
+	if q.body == nil {
+		return allowed
+	}
+	newDecoder := takeContentEncoding(r.Header)
+	i := q.method.Integration
+	isNeeded := i.Calls() || q.method.Bodies != nil || i.ReadsBody(r.Header.Get("Content-Type"))
+	// Only receiving a body of unknown length shows whether it is too large.
+	if isNeeded || r.ContentLength < 0 {
+		if err := q.body.Receive(q.api.ID, nil); err != nil {
+			return q.verdictForReceiving(r, err)
+		}
+	}
+	if !isNeeded || newDecoder == nil || q.body.Len() == 0 {
+		return allowed
+	}
+	turn, err := q.turns.Begin(r.Context(), decoderMemory)
+	if err != nil {
+		return q.verdictForBody(err)
+	}
+	defer turn.End()
+	return q.verdictForBody(q.body.Decode(newDecoder))
+}
+
+// verdictForReceiving is like verdictForBody, but aborts the request if its upload has broken off.
+func (q *request) verdictForReceiving(r *http.Request, err error) verdict {
+	v := q.verdictForBody(err)
+	hasMalformedChunks := r.TransferEncoding != nil && r.Context().Err() == nil
+	if v == bodyInvalid && !hasMalformedChunks {
+		panic(http.ErrAbortHandler)
+	}
+	return v
+}
+
+// verdictForBody returns the verdict for an error of storing or processing the body. It aborts the request if the client
+// has left.
+func (q *request) verdictForBody(err error) verdict {
+	switch {
+	case err == nil:
+		return allowed
+	case errors.Is(err, context.Canceled):
+		panic(http.ErrAbortHandler)
+	case errors.Is(err, spool.ErrTooLarge):
+		return bodyTooLong
+	case errors.Is(err, spool.ErrFull), errors.As(err, new(*fairshare.Shortage)):
+		return q.shed(err)
+	}
+	q.reason = "reading the body failed: " + err.Error()
+	return bodyInvalid
+}

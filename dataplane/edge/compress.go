@@ -3,8 +3,6 @@ package edge
 import (
 	"compress/gzip"
 	"compress/zlib"
-	"context"
-	"fmt"
 	"io"
 	"net/http"
 	"strconv"
@@ -13,6 +11,7 @@ import (
 
 	"github.com/posternhq/postern/dataplane/integration"
 	"github.com/posternhq/postern/dataplane/spool"
+	"github.com/posternhq/postern/internal/fairshare"
 )
 
 // An API with a minimum compression size compresses response bodies of at least
@@ -61,8 +60,11 @@ func hasZeroWeight(parameters string) bool {
 
 var gzipWriters = sync.Pool{New: func() any { return gzip.NewWriter(nil) }}
 
-// encoderMemory is about the memory that a gzip or zlib encoder needs.
-const encoderMemory = 1 << 20
+// These constants are about the memory that an encoder and a decoder of gzip or zlib need.
+const (
+	encoderMemory = 1 << 20
+	decoderMemory = 64 << 10
+)
 
 // compressor is a response writer that compresses bodies whose Content-Length is at least the minimum. It sends the
 // result only in close, so that a slow client does not hold an encoder.
@@ -70,17 +72,17 @@ type compressor struct {
 	http.ResponseWriter
 	encoding encoding
 	minimum  int
-	store    *spool.Store
+	call     *integration.Call
 
 	status int
 	// encoder writes to compressed. It is nil if the body is passed through.
 	encoder    io.WriteCloser
-	endWork    func()
+	turn       fairshare.Turn
 	compressed spool.Body
 }
 
-func newCompressor(w http.ResponseWriter, e encoding, minimum int, store *spool.Store) *compressor {
-	return &compressor{ResponseWriter: w, encoding: e, minimum: minimum, store: store, compressed: store.NewBody()}
+func newCompressor(w http.ResponseWriter, e encoding, minimum int, call *integration.Call, store *spool.Store) *compressor {
+	return &compressor{ResponseWriter: w, encoding: e, minimum: minimum, call: call, compressed: store.NewBody(call.APIID)}
 }
 
 func (c *compressor) WriteHeader(status int) {
@@ -91,8 +93,14 @@ func (c *compressor) WriteHeader(status int) {
 		return
 	}
 	c.status = status
-	// The wait cannot fail, because its context never ends. The body is already buffered, so the work needs only the CPU.
-	c.endWork, _ = c.store.BeginWork(context.Background(), min(int64(length), encoderMemory))
+	// The body is already buffered, so the work needs only the CPU.
+	c.call.Turns.Admit()
+	turn, err := c.call.Turns.Begin(c.call.Request.Context(), min(int64(length), encoderMemory))
+	if err != nil {
+		// The client has left.
+		panic(http.ErrAbortHandler)
+	}
+	c.turn = turn
 	if c.encoding == encodingGzip {
 		z := gzipWriters.Get().(*gzip.Writer)
 		z.Reset(&c.compressed)
@@ -132,7 +140,7 @@ func (c *compressor) releaseEncoder() {
 		gzipWriters.Put(z)
 	}
 	c.encoder = nil
-	c.endWork()
+	c.turn.End()
 }
 
 // release frees the compressor's resources, whether or not close was called.
@@ -141,48 +149,17 @@ func (c *compressor) release() {
 	c.compressed.Release()
 }
 
-// decompress replaces the body of a compressed request with the decompressed
-// one. A malformed body fails when it is read.
-func decompress(r *http.Request) {
-	e := encoding(strings.ToLower(strings.TrimSpace(r.Header.Get("Content-Encoding"))))
-	if e != encodingGzip && e != encodingDeflate || r.ContentLength == 0 {
-		return
+// takeContentEncoding removes a supported Content-Encoding from a request's headers, and returns the constructor of its
+// decoder. For any other request, it returns nil.
+func takeContentEncoding(h http.Header) (newDecoder func(io.Reader) (io.Reader, error)) {
+	switch encoding(strings.ToLower(strings.TrimSpace(h.Get("Content-Encoding")))) {
+	case encodingGzip:
+		newDecoder = func(r io.Reader) (io.Reader, error) { return gzip.NewReader(r) }
+	case encodingDeflate:
+		newDecoder = func(r io.Reader) (io.Reader, error) { return zlib.NewReader(r) }
+	default:
+		return nil
 	}
-	r.Header.Del("Content-Encoding")
-	r.ContentLength = -1
-	// The limit also applies to the decompressed size, so that a small request
-	// can't become a huge one.
-	r.Body = http.MaxBytesReader(nil, &decompressingReader{compressed: r.Body, encoding: e}, integration.MaxBody)
+	h.Del("Content-Encoding")
+	return newDecoder
 }
-
-// decompressingReader is a request body that is decompressed as it is read. The gzip or zlib header is not parsed
-// until the first Read.
-type decompressingReader struct {
-	compressed io.ReadCloser
-	encoding   encoding
-	plain      io.Reader
-	err        error
-}
-
-func (i *decompressingReader) Read(p []byte) (int, error) {
-	if i.plain == nil && i.err == nil {
-		if i.encoding == encodingGzip {
-			i.plain, i.err = gzip.NewReader(i.compressed)
-		} else {
-			i.plain, i.err = zlib.NewReader(i.compressed)
-		}
-		if i.err != nil {
-			i.err = fmt.Errorf("%w: %w", integration.ErrBadBody, i.err)
-		}
-	}
-	if i.err != nil {
-		return 0, i.err
-	}
-	n, err := i.plain.Read(p)
-	if err != nil && err != io.EOF {
-		err = fmt.Errorf("%w: %w", integration.ErrBadBody, err)
-	}
-	return n, err
-}
-
-func (i *decompressingReader) Close() error { return i.compressed.Close() }

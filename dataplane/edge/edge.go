@@ -24,7 +24,6 @@ import (
 	"github.com/posternhq/postern/dataplane/stagelog"
 	"github.com/posternhq/postern/dataplane/usage"
 	"github.com/posternhq/postern/internal/aws/issuer"
-	"github.com/posternhq/postern/internal/bodies"
 	"github.com/posternhq/postern/internal/clock"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/requestfeed"
@@ -87,8 +86,8 @@ type Config struct {
 	Lab *Lab
 	// Logs receives the logs of all stages. If it is nil, logs are available only through ReadLogs.
 	Logs *stagelog.Writer
-	// BodyMemory limits the memory for bodies of signed requests, in bytes; 0 means
-	// DefaultBodyMemory. Beyond it, signed requests with a body are answered 503.
+	// BodyMemory limits the bodies whose signatures are not verified yet, in bytes; 0 means DefaultBodyMemory. Backends
+	// has the limits for all bodies.
 	BodyMemory int64
 	// Sched lets requests wait for a version. Nil means ordinary goroutines and real time.
 	Sched sched.Scheduler
@@ -118,7 +117,7 @@ type Edge struct {
 	warnings       *warningLimiter
 	logs           stagelog.Logs
 	caches         *stagecache.Caches
-	memory         bodies.Memory
+	shared         *sharedResources
 	// undispatched counts the requests that may still connect to a load balancer.
 	undispatched atomic.Int64
 	// id is the value of the x-postern-edge header.
@@ -178,13 +177,15 @@ func New(cfg Config) (*Edge, error) {
 	e.authorizers = &lab.authorizers
 	e.warnings = &lab.warnings
 	e.caches = &lab.caches
-	e.memory.Limit, e.memory.Largest = cfg.BodyMemory, integration.MaxBody
 	e.issuers = issuer.NewKeys(cfg.Backends, e.log)
-	err := registerResponseGauges(cfg.Registerer, cfg.Backends.Bodies())
+	err := registerResponseGauges(cfg.Registerer, cfg.Backends.Responses())
 	if err != nil {
 		return nil, err
 	}
-	if e.metrics, err = newMetrics(cfg.Registerer, &e.memory, e.caches, &e.versionWaiters); err != nil {
+	if e.metrics, err = newMetrics(cfg.Registerer, cfg.Backends.Requests(), e.caches, &e.versionWaiters); err != nil {
+		return nil, err
+	}
+	if e.shared, err = newSharedResources(&cfg, e.log); err != nil {
 		return nil, err
 	}
 	e.logs.Out = cfg.Logs

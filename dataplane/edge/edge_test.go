@@ -296,7 +296,7 @@ func (r *running) gauge(name string, labels ...string) float64 {
 		}
 		for _, m := range family.GetMetric() {
 			if slices.EqualFunc(labels, m.GetLabel(), func(v string, l *dto.LabelPair) bool { return v == l.GetValue() }) {
-				return m.GetGauge().GetValue()
+				return m.GetGauge().GetValue() + m.GetCounter().GetValue()
 			}
 		}
 	}

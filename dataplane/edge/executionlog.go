@@ -167,7 +167,7 @@ func (x *executionLog) logIntegrationCall() {
 	b := &q.record.backend
 	x.infof("Starting execution for request: %s", q.requestID)
 	x.infof("HTTP Method: %s, Resource Path: %s", q.httpRequest.Method, cmp.Or(q.pathAfterStage, "/"))
-	body := q.outgoing.Input.Body
+	body := b.InputBody
 	if len(body) == 0 {
 		body = q.record.requestBody
 	}

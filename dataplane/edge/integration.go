@@ -37,6 +37,7 @@ func callIntegration(e *Edge, q *request, r *http.Request) verdict {
 	}
 	if err != nil {
 		q.reason = err.Error()
+		e.shared.shortages.Report(err)
 		q.functionError, _ = errors.AsType[*mapping.FunctionError](err)
 	}
 	if fault == integration.Aborted || q.out.wrote {
@@ -137,6 +138,8 @@ func (e *Edge) buildIntegrationCall(q *request, r *http.Request) verdict {
 	q.publicListeners = e.cfg.PublicAddr
 	q.outgoing = integration.Call{
 		Request:     r,
+		Body:        q.body,
+		Turns:       q.turns,
 		Integration: q.method.Integration,
 		APIID:       q.stage.APIID,
 		Input:       integration.InputOf(r),
@@ -148,8 +151,8 @@ func (e *Edge) buildIntegrationCall(q *request, r *http.Request) verdict {
 	if q.method.Integration.Streams && q.api.Type == "EDGE" {
 		q.outgoing.IdleTimeout = integration.EdgeOptimizedIdleTimeout
 	}
-	if q.record != nil && q.method.LogsData && r.ContentLength != 0 {
-		r.Body = q.record.requestBody.Of(r.Body)
+	if q.record != nil && q.method.LogsData {
+		q.record.requestBody = integration.ReadExcerpt(q.body.Open())
 	}
 	q.outgoing.Input.Path = &q.params
 	q.outgoing.Input.Context = q
@@ -238,7 +241,7 @@ func (e *Edge) serveWithCompression(q *request) (integration.Fault, error) {
 		defer func() { w.compressed = false }()
 		w.ResponseWriter = countingWriter{plain, w.record}
 	}
-	c := newCompressor(w.ResponseWriter, coding, minimum, e.cfg.Backends.Bodies())
+	c := newCompressor(w.ResponseWriter, coding, minimum, &q.outgoing, e.cfg.Backends.Responses())
 	defer c.release()
 	w.ResponseWriter = c
 	defer func() { w.ResponseWriter = plain }()
@@ -270,12 +273,10 @@ func (q *request) verdictForFault(f integration.Fault) verdict {
 			return eventTooLong
 		}
 		return bodyTooLong
-	case integration.BadBody:
-		return bodyInvalid
 	case integration.ResponseTooLarge:
 		return responseTooLong
 	case integration.Overloaded:
-		return responseSpaceFull
+		return overloaded
 	case integration.BadPayload:
 		return badPayload
 	case integration.FunctionError:

@@ -10,7 +10,6 @@ import (
 
 	"github.com/posternhq/postern/dataplane/spool"
 	"github.com/posternhq/postern/dataplane/stagecache"
-	"github.com/posternhq/postern/internal/bodies"
 )
 
 // metrics are the edge's Prometheus metrics. Counters are looked up once, not
@@ -29,7 +28,7 @@ type metrics struct {
 	cacheMisses    prometheus.Counter
 }
 
-func newMetrics(reg prometheus.Registerer, waiting *bodies.Memory, caches *stagecache.Caches, room *versionWaiters) (*metrics, error) {
+func newMetrics(reg prometheus.Registerer, requests *spool.Store, caches *stagecache.Caches, room *versionWaiters) (*metrics, error) {
 	decisions := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "postern_edge_decisions_total",
 		Help: "Requests by decision.",
@@ -69,13 +68,19 @@ func newMetrics(reg prometheus.Registerer, waiting *bodies.Memory, caches *stage
 	}, func() float64 { return float64(caches.Bytes()) })
 	held := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "postern_edge_body_bytes",
-		Help: "Size of the signed requests' bodies that are in memory, in bytes.",
-	}, func() float64 { return float64(waiting.Size()) })
+		Help: "Size of the requests' bodies that count against --body-memory, in bytes.",
+	}, func() float64 { return float64(requests.MemoryUsed()) })
+	inFiles := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "postern_edge_body_file_bytes",
+		Help: "Size of the requests' bodies in temporary files, in bytes.",
+	}, func() float64 { return float64(requests.DiskUsed()) })
 	delayed := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "postern_edge_waiting_requests",
 		Help: "Requests that are waiting for the version in their x-postern-min-index header.",
 	}, func() float64 { return float64(room.waiting.Load()) })
-	for _, c := range []prometheus.Collector{decisions, results, m.requests, m.requestSeconds, m.evalSeconds, held, cached, kept, delayed} {
+	for _, c := range []prometheus.Collector{
+		decisions, results, m.requests, m.requestSeconds, m.evalSeconds, held, inFiles, cached, kept, delayed,
+	} {
 		if err := reg.Register(c); err != nil {
 			return nil, fmt.Errorf("register metrics: %w", err)
 		}

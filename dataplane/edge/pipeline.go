@@ -90,7 +90,7 @@ func (e *Edge) runAdmissionSteps(q *request, r *http.Request) verdict {
 		return v
 	}
 	v := e.routeAndAuthorizeTimed(q, r)
-	if in := e.current.Load(); q.body.read && (in != q.snapshot || e.cfg.MaxStaleness > 0) {
+	if in := e.current.Load(); q.isBodyHashed && (in != q.snapshot || e.cfg.MaxStaleness > 0) {
 		// Authenticate and authorize the request again now that its body has arrived. A client can send the
 		// body very slowly, and in the meantime its access key may have been revoked or the edge's
 		// configuration may have become stale.
@@ -112,6 +112,6 @@ func (e *Edge) routeAndAuthorize(q *request, r *http.Request) verdict {
 func (e *Edge) routeAndAuthorizeTimed(q *request, r *http.Request) verdict {
 	begin := time.Now()
 	v := e.routeAndAuthorize(q, r)
-	e.metrics.observeEvaluation(time.Since(begin) - q.body.waited)
+	e.metrics.observeEvaluation(time.Since(begin) - q.waited)
 	return v
 }

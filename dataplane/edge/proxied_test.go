@@ -120,9 +120,12 @@ func TestBackendThatBreaksAPost(t *testing.T) {
 	})
 }
 
-// A body of unknown length is cut off at the limit.
+// A body of unknown length is refused at the limit, and no part of it reaches the backend.
 func TestChunkedBodyOverTheLimit(t *testing.T) {
 	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.ContentLength != integration.MaxBody {
+			t.Errorf("the backend got a body with the length %d", r.ContentLength)
+		}
 		_, _ = io.Copy(io.Discard, r.Body)
 	}))
 	defer backend.Close()
@@ -139,40 +142,6 @@ func TestChunkedBodyOverTheLimit(t *testing.T) {
 		if res.StatusCode != want {
 			t.Errorf("%d bytes: got %d %s", size, res.StatusCode, text)
 		}
-	}
-}
-
-// The body is also cut off if the backend has already sent its response header, but no body yet.
-func TestChunkedBodyOverTheLimitAfterTheHead(t *testing.T) {
-	answering, sent := make(chan struct{}), make(chan struct{})
-	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		both := http.NewResponseController(w)
-		_ = both.EnableFullDuplex()
-		w.WriteHeader(http.StatusOK)
-		_ = both.Flush()
-		close(answering)
-		_, _ = io.Copy(io.Discard, r.Body)
-		<-sent
-	}))
-	defer backend.Close()
-	r := start(t, proxied(newWorld(), backend.URL), nil)
-	body, feed := io.Pipe()
-	go func() {
-		defer close(sent)
-		// The edge reads 1 MiB ahead before it calls the backend.
-		_, _ = feed.Write(make([]byte, 2<<20))
-		<-answering
-		_, _ = feed.Write(make([]byte, integration.MaxBody))
-		_ = feed.Close()
-	}()
-	res, err := r.client(clientA, eniA).Post("https://"+privateHost+"/prod/proxy/x", "application/octet-stream", body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = body.CloseWithError(io.ErrClosedPipe)
-	defer res.Body.Close()
-	if text, _ := io.ReadAll(res.Body); res.StatusCode != 413 {
-		t.Errorf("got %d %s", res.StatusCode, text)
 	}
 }
 

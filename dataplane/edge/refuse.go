@@ -14,6 +14,7 @@ import (
 
 // refuse reports a request that was denied or that failed, and writes the gateway's own error response.
 func (e *Edge) refuse(q *request, r *http.Request, v verdict) {
+	q.body.Release()
 	e.reportFailure(q, v)
 	if v < firstFault {
 		q.decisionID = newDecisionID()

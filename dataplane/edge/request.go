@@ -11,10 +11,11 @@ import (
 	"github.com/posternhq/postern/dataplane/mapping"
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/dataplane/route"
+	"github.com/posternhq/postern/dataplane/spool"
 	"github.com/posternhq/postern/dataplane/vpce"
 	"github.com/posternhq/postern/internal/aws/routingrule"
 	"github.com/posternhq/postern/internal/aws/sigv4"
-	"github.com/posternhq/postern/internal/bodies"
+	"github.com/posternhq/postern/internal/fairshare"
 )
 
 // request is the state of one request. The structs are pooled and reused, because routing and authorizing a
@@ -80,8 +81,16 @@ type request struct {
 	apiKey string
 	// signatureError is the error message for an invalid signature.
 	signatureError string
-	memory         *bodies.Memory
-	body           bufferedBody
+	// bodySum is valid if isBodyHashed is true.
+	bodySum      sigv4.Payload
+	isBodyHashed bool
+	// waited is how long the decision has waited for the client's body and for authorizers.
+	waited time.Duration
+
+	// body is nil if the request has no body.
+	body   *spool.Request
+	shared *sharedResources
+	turns  fairshare.Ticket
 
 	// The remaining fields are for the backend call and the response.
 	// httpRequest is set before the first step.
@@ -129,6 +138,7 @@ func (q *request) resetForSnapshot(in *servingSnapshot) {
 		snapshot: in, arrival: q.arrival, time: q.time, requestID: q.requestID, extendedID: q.extendedID,
 		verifier: q.verifier, out: q.out, body: q.body, httpRequest: q.httpRequest, originalMethod: q.originalMethod,
 		record: q.record, canaryDraw: q.canaryDraw, minIndex: q.minIndex, calledAuthorizer: q.calledAuthorizer,
+		bodySum: q.bodySum, isBodyHashed: q.isBodyHashed, undispatched: q.undispatched,
 	}
 }
 

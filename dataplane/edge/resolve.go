@@ -57,7 +57,7 @@ func checkSize(e *Edge, q *request, r *http.Request) verdict {
 // requireSnapshot refuses every request unless the edge has a configuration that is recent enough. It is the first
 // step of a decision, and prepares the request for the others.
 func requireSnapshot(e *Edge, q *request, _ *http.Request) verdict {
-	q.memory = &e.memory
+	q.shared = e.shared
 	q.outcome.Statement = -1
 	q.decidingPolicy.identity = -1
 	q.decidingPolicy.session = -1

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/dataplane/listen"
+	"github.com/posternhq/postern/dataplane/spool"
 	"github.com/posternhq/postern/internal/requestclass"
 	"github.com/posternhq/postern/internal/requestfeed"
 	"github.com/posternhq/postern/internal/tracing"
@@ -51,7 +52,7 @@ func (e *Edge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			e.writeLogs(q)
 		}
 		q.canaryTicket.countResult(q, class)
-		q.releaseBodyMemory()
+		q.body.Release()
 		q.reset()
 		requestPool.Put(q)
 	}()
@@ -60,12 +61,13 @@ func (e *Edge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	q.arrival = listen.ArrivalOf(r.Context())
 	q.requestID = requestIDOf(r.Header)
 	q.extendedID = newExtendedID()
+	q.body = e.cfg.Backends.Requests().NewRequest(r)
 	q.out = responseRecorder{
 		ResponseWriter: w,
 		status:         http.StatusOK,
 		http1:          r.ProtoMajor == 1,
 		server:         e.listen,
-		requestBody:    wrapDrainableBody(r),
+		requestBody:    q.body,
 	}
 
 	header := w.Header()
@@ -117,7 +119,7 @@ type responseRecorder struct {
 	wrote       bool
 	http1       bool
 	server      *listen.Server // nil in a dry run
-	requestBody *drainableBody // nil: the request has no body
+	requestBody *spool.Request // nil: the request has no body
 	// reporter is nil unless the client has requested a report.
 	reporter *reporter
 
@@ -143,7 +145,7 @@ func (c countingWriter) Write(p []byte) (int, error) {
 
 func (w *responseRecorder) WriteHeader(status int) {
 	if !w.wrote {
-		missing := w.requestBody != nil && !w.requestBody.drain()
+		missing := !w.requestBody.Discard()
 		w.status, w.wrote = status, true
 		if w.reporter != nil {
 			w.reporter.addHeader(status)

@@ -17,7 +17,7 @@ import (
 func (e *Edge) verifyToken(q *request, r *http.Request) verdict {
 	begin := time.Now()
 	// Verification may have to wait for the issuer's keys, which does not count as the edge's processing time.
-	defer func() { q.body.waited += time.Since(begin) }()
+	defer func() { q.waited += time.Since(begin) }()
 	_, identity, v := q.extractIdentitySources(r)
 	if v != allowed {
 		return v

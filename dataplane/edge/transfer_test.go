@@ -109,7 +109,7 @@ func TestBrokenStreamResetsAnOldClient(t *testing.T) {
 func startWithBodyLimits(t *testing.T, w *world, limits spool.Config) (*running, *spool.Store) {
 	backends := integration.New(integration.Config{Network: netx.Host(), Bodies: limits})
 	t.Cleanup(backends.Close)
-	return start(t, w, func(c *Config) { c.Backends = backends }), backends.Bodies()
+	return start(t, w, func(c *Config) { c.Backends = backends }), backends.Responses()
 }
 
 func TestSlowClientsStayWithinTheMemoryLimit(t *testing.T) {

@@ -98,7 +98,7 @@ func TestValidation(t *testing.T) {
 	if res := serveFrom(e, viaA, r); res.Code != 413 {
 		t.Errorf("too large: %d %s", res.Code, res.Body)
 	}
-	if n := e.memory.Size(); n != 0 {
+	if n := e.cfg.Backends.Requests().MemoryUsed(); n != 0 {
 		t.Errorf("%d bytes are still counted", n)
 	}
 }

@@ -55,7 +55,7 @@ const (
 	noAPIKey
 	throttled
 	quotaExceeded
-	bodyMemoryFull
+	shareUsedUp
 	headersTooLong
 	urlTooLong
 	malformedQuery
@@ -69,7 +69,7 @@ const (
 	backendTimeout
 	backendNetwork
 	responseTooLong
-	responseSpaceFull
+	overloaded
 	badPayload
 	functionFailed
 	functionMalformed
@@ -188,8 +188,8 @@ var refusals = [numVerdicts]refusal{
 		"throttled", "too many requests"},
 	quotaExceeded: {reply{429, "LimitExceededException", "QUOTA_EXCEEDED", `{"message":"Limit Exceeded"}`},
 		"quota", "the quota is used up"},
-	bodyMemoryFull: {reply{503, "ServiceUnavailableException", "", `{"message":"Service Unavailable"}`},
-		"busy", "there is not enough memory for the request body"},
+	shareUsedUp: {reply{503, "ServiceUnavailableException", "", `{"message":"Service Unavailable"}`},
+		"busy", "the API has used up its share of the edge"},
 	headersTooLong: {reply{431, "", "", `{"message":"Request Header Fields Too Large"}`},
 		"too_long", "the headers are too long"},
 	urlTooLong:     {uriTooLong, "too_long", "the URL is too long"},
@@ -212,8 +212,8 @@ var refusals = [numVerdicts]refusal{
 		`{"message": "Network error communicating with endpoint"}`},
 		"allow", "the backend could not be reached, or did not respond"},
 	responseTooLong: {configurationError, "allow", "the backend's response is too long"},
-	responseSpaceFull: {reply{503, "ServiceUnavailableException", "", `{"message": "Service Unavailable"}`},
-		"allow", "there is no room to buffer the response: raise --body-memory, or give the edge a writable TMPDIR"},
+	overloaded: {reply{503, "ServiceUnavailableException", "", `{"message": "Service Unavailable"}`},
+		"allow", "the edge is overloaded"},
 	functionFailed: {reply{502, "InternalServerErrorException", "INTEGRATION_FAILURE", bodyInternal},
 		"allow", "the function failed"},
 	functionMalformed: {reply{502, "InternalServerErrorException", "DEFAULT_5XX", bodyInternal},

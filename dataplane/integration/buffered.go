@@ -24,15 +24,15 @@ func (p *Pool) respondBuffered(ctx context.Context, w http.ResponseWriter, c *Ca
 	if err != nil {
 		return Misconfigured, err
 	}
-	body := p.bodies.NewBody()
+	body := p.responses.NewBody(c.APIID)
 	defer body.Release()
-	text := &textChecker{Reader: res.Body}
+	text := &checkedReader{Reader: res.Body}
 	if fault, err := receiveBody(ctx, c, &body, text, MaxBody); fault != None {
 		return fault, err
 	}
 	// A relayed body is in memory, where it must not stay while a slow client reads.
 	res.Body = http.NoBody
-	from := mapping.Result{Status: res.StatusCode, Header: res.Header, NotText: text.invalid}
+	from := mapping.Result{Status: res.StatusCode, Header: res.Header, NotText: !text.isText()}
 	if r.ReadsBody(&c.Input, &from) {
 		return p.respondMapped(w, c, &body, func(whole []byte) (mapping.Reply, error) {
 			withBody := from
@@ -57,6 +57,9 @@ func (p *Pool) respondBuffered(ctx context.Context, w http.ResponseWriter, c *Ca
 func receiveBody(ctx context.Context, c *Call, body *spool.Body, from io.Reader, limit int64) (Fault, error) {
 	err := body.Fill(from, limit)
 	c.Trace.finish()
+	// The backend has done its work, so the request is no longer needed, and a refusal would be a waste.
+	c.Body.Release()
+	c.Turns.Admit()
 	switch {
 	case errors.Is(err, spool.ErrFull):
 		return Overloaded, err
@@ -73,9 +76,9 @@ type bodyMapper func(whole []byte) (mapping.Reply, error)
 
 // respondMapped maps a body in memory, and writes the result to the client.
 func (p *Pool) respondMapped(w http.ResponseWriter, c *Call, body *spool.Body, mapper bodyMapper) (Fault, error) {
-	mapped := p.bodies.NewBody()
+	mapped := p.responses.NewBody(c.APIID)
 	defer mapped.Release()
-	status, fault, err := p.mapBody(c.Request.Context(), &mapped, body, mapper)
+	status, fault, err := mapResponse(c, &mapped, body, mapper)
 	if fault != None {
 		return fault, err
 	}
@@ -83,14 +86,14 @@ func (p *Pool) respondMapped(w http.ResponseWriter, c *Call, body *spool.Body, m
 	return writeSpooled(w, c, status, &mapped)
 }
 
-// mapBody is the only step that holds a large response in one piece. Its duration depends on neither the backend nor
+// mapResponse is the only step that holds a large response in one piece. Its duration depends on neither the backend nor
 // the client.
-func (p *Pool) mapBody(ctx context.Context, to, from *spool.Body, mapper bodyMapper) (status int, fault Fault, err error) {
-	done, err := p.bodies.BeginWork(ctx, from.Len())
+func mapResponse(c *Call, to, from *spool.Body, mapper bodyMapper) (status int, fault Fault, err error) {
+	turn, err := c.Turns.Begin(c.Request.Context(), from.Len())
 	if err != nil {
-		return 0, Aborted, err
+		return 0, faultOfTurn(err), err
 	}
-	defer done()
+	defer turn.End()
 	whole, err := from.Bytes()
 	if err != nil {
 		return 0, Overloaded, err

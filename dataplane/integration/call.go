@@ -8,11 +8,12 @@ import (
 	"github.com/posternhq/postern/dataplane/mapping"
 	"github.com/posternhq/postern/dataplane/spool"
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
+	"github.com/posternhq/postern/internal/fairshare"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
 // MaxBody is the largest body of a request or of a buffered response.
-const MaxBody = 10 << 20
+const MaxBody = spool.MaxRequest
 
 // Fault classifies the failure of a backend call. The edge sends a different error response for each kind.
 type Fault uint8
@@ -28,10 +29,8 @@ const (
 	Misconfigured
 	// MediaType: no template fits the request's content type.
 	MediaType
-	// RequestTooLarge: the request's body exceeds MaxBody.
+	// RequestTooLarge: the request's body exceeds MaxBody, or a function's event is too large.
 	RequestTooLarge
-	// BadBody: reading the request's body failed with ErrBadBody.
-	BadBody
 	// ResponseTooLarge: the response's body exceeds MaxBody.
 	ResponseTooLarge
 	// BadPayload means that a request template reads the request's body, which is not valid JSON.
@@ -40,23 +39,24 @@ const (
 	FunctionError
 	// BadFunction means that the Lambda function returned a result that can't be turned into a response.
 	BadFunction
-	// Overloaded means that there is no room to buffer the response.
+	// Overloaded means that the edge lacks the room or the CPU time for the request or its response.
 	Overloaded
 	// Aborted means that the call failed after the response had begun, or that the client disconnected. No
 	// error response can be sent.
 	Aborted
 )
 
-// ErrBadBody is wrapped by read errors of a malformed request body, such as one
-// that is not compressed as its Content-Encoding says.
-var ErrBadBody = errors.New("request body is malformed")
-
 // Call is one request on its way to a backend.
 type Call struct {
 	Request *http.Request
+	// Body is the request's body, which has been received if the integration needs it. If Body is nil, Serve receives the
+	// body of Request. Serve releases the body.
+	Body *spool.Request
+	// Turns schedules the mappings of the request and the response.
+	Turns fairshare.Ticket
 	// Integration defines how the request is transformed and where it is sent.
 	Integration *mapping.Integration
-	// APIID is sent to the backend.
+	// APIID is sent to the backend, and names the holder of the call's resources.
 	APIID string
 	// Input is the request as mappings read it. Serve fills in its body.
 	Input mapping.Input
@@ -91,9 +91,6 @@ type Call struct {
 	// status from the client.
 	BackendStatus int
 
-	upload *upload
-	// held is the part of the upload that was read ahead, or nil.
-	held *spool.Upload
 	// unsent is set in a dry run.
 	unsent *unsentRequest
 }
@@ -120,11 +117,21 @@ func InputOf(r *http.Request) mapping.Input {
 // the connection if the response has begun. That happens only to streams and with the Fault Aborted. The error describes
 // the cause for the log.
 func (p *Pool) Serve(w http.ResponseWriter, c *Call) (Fault, error) {
+	defer func() { c.Body.Release() }()
+	if c.Body == nil {
+		c.Body = p.requests.NewRequest(c.Request)
+		switch err := c.Body.Receive(c.APIID, nil); {
+		case errors.Is(err, spool.ErrTooLarge):
+			return RequestTooLarge, nil
+		case err != nil:
+			return Aborted, err
+		}
+	}
 	switch err := c.Integration.Broken(); {
 	case err != nil:
 		return Misconfigured, err
 	case c.Integration.Type == mapping.Mock:
-		return serveMock(w, c)
+		return p.serveMock(w, c)
 	case c.Integration.Service != nil:
 		c.dispatch()
 		return p.serveService(w, c)

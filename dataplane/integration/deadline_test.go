@@ -135,7 +135,7 @@ func proxyInMemory(t *testing.T, backend http.HandlerFunc) (*Pool, *mapping.Inte
 // but time spent waiting for a backend that stops reading does.
 func TestSlowUpload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const timeout, part = 300 * time.Millisecond, smallBody
+		const timeout, part = 300 * time.Millisecond, 16 << 10
 		reading := func(w http.ResponseWriter, r *http.Request) {
 			n, _ := io.Copy(io.Discard, r.Body)
 			fmt.Fprint(w, n)
@@ -150,7 +150,7 @@ func TestSlowUpload(t *testing.T) {
 			pause  time.Duration
 			parts  int
 			want   Fault
-		}{{reading, 3 * part, timeout, 3, None}, {reading, -1, timeout, 3, None}, {stuck, -1, 0, 1 << 20, Timeout}} {
+		}{{reading, 3 * part, timeout, 3, None}, {reading, -1, timeout, 3, None}, {stuck, -1, 0, MaxBody / part, Timeout}} {
 			p, in := proxyInMemory(t, c.backend)
 			in.Timeout = timeout
 			body, client := io.Pipe()

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/dataplane/http1"
+	"github.com/posternhq/postern/dataplane/spool"
 	"github.com/posternhq/postern/internal/resend"
 )
 
@@ -34,7 +35,7 @@ const (
 	sendGrace = 20 * time.Millisecond
 )
 
-// direct is an HTTP client transport for requests whose body is in memory. It does the I/O of small requests on the
+// direct is an HTTP client transport for requests whose body can be sent again. It does the I/O of small requests on the
 // caller's goroutine. A net/http Transport hands each request to one goroutine and each response to another, which
 // costs as much as sending both.
 //
@@ -158,7 +159,14 @@ func (u *use) call(r *http.Request) (*http.Response, error) {
 	if r.ContentLength < 0 || r.ContentLength > maxInlineBody {
 		// A backend may respond before it has read the body, and then wait until its response is read.
 		u.sent = make(chan error, 1)
-		go func() { u.sent <- u.line.send(r) }()
+		go func() {
+			err := u.line.send(r)
+			if errors.Is(err, spool.ErrFull) {
+				// The backend would wait for the rest of the body until the call times out.
+				u.line.interrupt()
+			}
+			u.sent <- err
+		}()
 	} else if err := u.line.send(r); err != nil {
 		return nil, err
 	}

@@ -2,7 +2,7 @@
 // request to an HTTP backend and returns its response.
 //
 // Package mapping determines the content of the request and the response. This package adds the networking:
-// connections, timeouts, streamed bodies, retries, and local programs that act as servers in a VPC.
+// connections, timeouts, streamed responses, retries, and local programs that act as servers in a VPC.
 //
 // A Pool holds the connections to all backends and is safe for concurrent use. A Call belongs to one
 // request.

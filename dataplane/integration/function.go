@@ -38,16 +38,15 @@ type Function struct {
 }
 
 func (p *Pool) serveFunction(w http.ResponseWriter, c *Call) (Fault, error) {
-	body, _, fault, err := requestBody(c, true)
+	var call mapping.Invocation
+	fault, err := p.mapRequest(c, func() (_ []byte, _ bool, err error) {
+		call, err = c.Integration.Invocation(&c.Input)
+		return call.Payload, true, err
+	})
 	if fault != None {
 		return fault, err
 	}
-	c.Input.Body = body
-	call, err := c.Integration.Invocation(&c.Input)
-	if err != nil {
-		return faultOf(err), mappingError{err}
-	}
-	if len(call.Payload) > lambda.MaxPayload {
+	if c.Body.Len() > lambda.MaxPayload {
 		return RequestTooLarge, nil
 	}
 	if c.unsent != nil {
@@ -61,7 +60,9 @@ func (p *Pool) serveFunction(w http.ResponseWriter, c *Call) (Fault, error) {
 		return None, nil
 	}
 	c.Function.isProxy = c.Integration.Type == mapping.AWSProxy
-	invocation := lambda.Call{ARN: call.ARN, Payload: call.Payload, Header: call.Header}
+	// Only the counted copy of the event may stay in memory while the function runs.
+	call.Payload = nil
+	invocation := lambda.Call{ARN: call.ARN, Stored: c.Body, Header: call.Header}
 	if c.Integration.Streams {
 		invocation.Operation = lambda.InvokeWithResponseStream
 		return p.streamFunction(w, c, invocation)
@@ -89,7 +90,7 @@ func (p *Pool) bufferFunction(w http.ResponseWriter, c *Call, call lambda.Call) 
 	if fault != None {
 		return fault, err
 	}
-	body := p.bodies.NewBody()
+	body := p.responses.NewBody(c.APIID)
 	defer body.Release()
 	fault, err = receiveBody(ctx, c, &body, res.Body, lambda.MaxPayload)
 	_ = res.Body.Close()

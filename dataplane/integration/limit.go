@@ -12,10 +12,9 @@ import (
 type limited struct {
 	// The embedded context is the client's.
 	context.Context
-	timeout time.Duration
-
-	mu    sync.Mutex
 	until time.Time
+
+	mu sync.Mutex
 	// timed is a derived context that is canceled at the timeout. It is created lazily, and is nil until
 	// something waits for the call to be done.
 	timed  context.Context
@@ -25,36 +24,10 @@ type limited struct {
 }
 
 func limit(client context.Context, timeout time.Duration) *limited {
-	return &limited{Context: client, timeout: timeout, until: time.Now().Add(timeout)}
+	return &limited{Context: client, until: time.Now().Add(timeout)}
 }
 
-// longestRequest temporarily replaces the integration's timeout while the client is sending its body. It is
-// longer than the server's own limit for a whole request, so it never expires first.
-const longestRequest = time.Hour
-
-// sending pauses the call's timeout while the edge waits for the client to send its body. The method sent
-// restarts the timeout.
-func (c *limited) sending() { c.allow(longestRequest) }
-func (c *limited) sent()    { c.allow(c.timeout) }
-
-func (c *limited) allow(d time.Duration) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.until = time.Now().Add(d)
-	if c.timer != nil && !c.ended {
-		c.timer.Reset(d)
-	}
-}
-
-func (c *limited) expire() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	// Cancel only if the deadline has really passed. The timer may have fired just as allow was extending
-	// the deadline.
-	if !time.Now().Before(c.until) {
-		c.cancel(context.DeadlineExceeded)
-	}
-}
+func (c *limited) expire() { c.cancel(context.DeadlineExceeded) }
 
 // end releases the timer and any waiters. It is called when the call has finished.
 func (c *limited) end() {
@@ -87,8 +60,6 @@ func (c *limited) wait(start bool) context.Context {
 }
 
 func (c *limited) Deadline() (time.Time, bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	if t, ok := c.Context.Deadline(); ok && t.Before(c.until) {
 		return t, true
 	}
@@ -109,8 +80,6 @@ func (c *limited) Err() error {
 	}
 	// Compare the time directly instead of relying on the timer, because the connection's deadline may
 	// expire before the timer fires.
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	if !time.Now().Before(c.until) {
 		return context.DeadlineExceeded
 	}

@@ -1,18 +1,19 @@
 package integration
 
-import "net/http"
+import (
+	"net/http"
 
-func serveMock(w http.ResponseWriter, c *Call) (Fault, error) {
-	if c.Request.ContentLength != 0 && c.Integration.ReadsBody(c.Request.Header.Get("Content-Type")) {
-		body, _, fault, err := requestBody(c, true)
-		if fault != None {
-			return fault, err
-		}
-		c.Input.Body = body
-	}
-	reply, err := c.Integration.Mock(&c.Input, w.Header())
-	if err != nil {
-		return faultOf(err), mappingError{err}
+	"github.com/posternhq/postern/dataplane/mapping"
+)
+
+func (p *Pool) serveMock(w http.ResponseWriter, c *Call) (Fault, error) {
+	var reply mapping.Reply
+	fault, err := p.mapRequest(c, func() (_ []byte, _ bool, err error) {
+		reply, err = c.Integration.Mock(&c.Input, w.Header())
+		return nil, false, err
+	})
+	if fault != None {
+		return fault, err
 	}
 	c.Sent = true
 	return writeReply(w, c, &reply)

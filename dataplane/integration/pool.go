@@ -31,7 +31,7 @@ type Config struct {
 	Credentials aws.Credentials
 	// Relay sends the requests of AWS service integrations. If it is nil, those integrations fail.
 	Relay Relay
-	// Bodies limits the space for buffered responses.
+	// Bodies limits the space for requests, and separately that for buffered responses.
 	Bodies spool.Config
 }
 
@@ -39,14 +39,14 @@ type Config struct {
 type Pool struct {
 	cfg Config
 	transports
-	bodies *spool.Store
+	requests, responses *spool.Store
 
 	certificates certificates
 }
 
 // New returns a Pool. It opens no connection before the first call.
 func New(cfg Config) *Pool {
-	p := &Pool{cfg: cfg, bodies: spool.NewStore(cfg.Bodies)}
+	p := &Pool{cfg: cfg, requests: spool.NewStore(cfg.Bodies), responses: spool.NewStore(cfg.Bodies)}
 	p.transports = p.newTransports(nil)
 	return p
 }
@@ -123,8 +123,11 @@ func transport(dial dialer) *http.Transport {
 // RoundTrip sends a request on the edge's own behalf. It sets no timeout and follows no redirects.
 func (p *Pool) RoundTrip(req *http.Request) (*http.Response, error) { return p.verified.RoundTrip(req) }
 
-// Bodies returns the store of the buffered responses.
-func (p *Pool) Bodies() *spool.Store { return p.bodies }
+// Requests returns the store of the requests' bodies.
+func (p *Pool) Requests() *spool.Store { return p.requests }
+
+// Responses returns the store of the buffered responses.
+func (p *Pool) Responses() *spool.Store { return p.responses }
 
 // Close closes the idle connections.
 func (p *Pool) Close() {

@@ -227,7 +227,7 @@ func TestClosedIdleConnection(t *testing.T) {
 	for _, secure := range []bool{false, true} {
 		for _, size := range []int{0, 10, 20 << 10, 256 << 10, 3 << 20} {
 			for _, method := range []string{"GET", "POST", "PUT", "PATCH", "DELETE"} {
-				if runtime.GOOS != "linux" && (method == "POST" || method == "PATCH" || size > smallBody) {
+				if runtime.GOOS != "linux" && (method == "POST" || method == "PATCH") {
 					continue // see acknowledged
 				}
 				t.Run(fmt.Sprintf("%s %d bytes, TLS %v", method, size, secure), func(t *testing.T) {
@@ -321,26 +321,11 @@ func TestAnswerWithoutReading(t *testing.T) {
 	}
 }
 
-// TestStreamIsNotKept checks that a long body is delivered over a working connection, even though only its
-// beginning can be buffered.
-func TestStreamIsNotKept(t *testing.T) {
-	b := newCloser(t, false, nil)
-	c := newCaller(t, b)
-	for range 3 {
-		if status, fault, err := c.call("POST", 5<<20, nil); status != 200 || fault != None {
-			t.Fatalf("status %d, fault %v, %v; want 200", status, fault, err)
-		}
-	}
-	if want := "POST 5242880, POST 5242880, POST 5242880"; b.requests() != want {
-		t.Errorf("backend received %q, want %q", b.requests(), want)
-	}
-}
-
 func TestOrdinaryBodiesReuseConnections(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("an idle connection cannot be checked")
 	}
-	for _, size := range []int{20 << 10, 256 << 10, maxHeldBody} {
+	for _, size := range []int{20 << 10, 256 << 10, 5 << 20} {
 		c := newCaller(t, newCloser(t, true, nil))
 		calls := 0
 		poll.Until(t, "a POST reuses a connection", func() bool {
@@ -350,20 +335,22 @@ func TestOrdinaryBodiesReuseConnections(t *testing.T) {
 			calls++
 			return len(c.network.conns) < calls
 		})
-		if used := c.pool.bodies.MemoryUsed(); used != 0 {
+		if used := c.pool.requests.MemoryUsed(); used != 0 {
 			t.Errorf("%d bytes are still held", used)
 		}
 	}
 }
 
-func TestBodyBeyondTheMemoryIsStreamed(t *testing.T) {
-	b := newCloser(t, false, nil)
+func TestBodyInAFileIsSentAgain(t *testing.T) {
+	b := newCloser(t, false, map[int]string{1: silently})
 	c := newCaller(t, b)
-	c.pool.bodies = spool.NewStore(spool.Config{Memory: 512 << 10})
-	if _, fault, err := c.call("POST", 200_000, nil); fault != None || b.requests() != "POST 200000" {
-		t.Errorf("fault %v, %v; the backend received %q", fault, err, b.requests())
+	c.pool.requests = spool.NewStore(spool.Config{Memory: 100_000, Dir: t.TempDir()})
+	for _, size := range []int{0, 200_000} {
+		if _, fault, err := c.call("PUT", size, nil); fault != None {
+			t.Fatalf("fault %v, %v", fault, err)
+		}
 	}
-	if c.pool.verified.direct.count != 0 {
-		t.Error("the body was held")
+	if want := "PUT 0, PUT 200000, PUT 200000"; b.requests() != want {
+		t.Errorf("the backend received %q, want %q", b.requests(), want)
 	}
 }

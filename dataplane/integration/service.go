@@ -33,22 +33,29 @@ func (p *Pool) serveService(w http.ResponseWriter, c *Call) (Fault, error) {
 	if p.cfg.Relay == nil {
 		return Misconfigured, errors.New("calling an AWS service requires a control plane")
 	}
-	ctx := limit(c.Request.Context(), c.Integration.Timeout)
-	defer ctx.end()
-	out, fault, err := outgoing(ctx, c)
+	to, fault, err := p.mapHTTPRequest(c)
 	if fault != None {
 		return fault, err
 	}
-	ctx.sent()
+	ctx := limit(c.Request.Context(), c.Integration.Timeout)
+	defer ctx.end()
+	out, fault, err := outgoing(ctx, c, &to)
+	if fault != None {
+		return fault, err
+	}
+	if c.unsent == nil {
+		c.Trace.send(out)
+	}
+	body, err := c.Body.Pin()
+	if err != nil {
+		return Overloaded, err
+	}
 	if c.unsent != nil {
-		// The body of a dry run is in memory, so reading it cannot fail.
-		body, _ := io.ReadAll(out.Body)
-		c.unsent.storeHTTP(c, out, body)
+		c.unsent.storeHTTP(c, out, bytes.Clone(body))
 		return None, nil
 	}
 	span := tracing.Call(out)
-	c.Trace.send(out)
-	res, err := p.relay(ctx, c, out)
+	res, err := p.relay(ctx, c, out, body)
 	c.Sent = err == nil || ctx.Err() != nil
 	c.Trace.receive(res)
 	span.Returned(res, err)
@@ -61,11 +68,7 @@ func (p *Pool) serveService(w http.ResponseWriter, c *Call) (Fault, error) {
 }
 
 // relay sends the mapped request through the Relay.
-func (p *Pool) relay(ctx context.Context, c *Call, out *http.Request) (*http.Response, error) {
-	body, err := io.ReadAll(out.Body)
-	if err != nil {
-		return nil, err
-	}
+func (p *Pool) relay(ctx context.Context, c *Call, out *http.Request, body []byte) (*http.Response, error) {
 	service := c.Integration.Service
 	request := &syncv1.CallServiceRequest{
 		Account:      c.Origin.Account,

@@ -58,7 +58,7 @@ func newStream(w http.ResponseWriter, c *Call) *stream {
 		cancel(fmt.Errorf("the stream was idle for %v", s.idleTimeout))
 	})
 	// The call's own timeouts apply until the response begins.
-	_ = s.control.SetWriteDeadline(time.Now().Add(longestRequest))
+	_ = s.control.SetWriteDeadline(time.Now().Add(c.Integration.Timeout + writeGrace))
 	return s
 }
 

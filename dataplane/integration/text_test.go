@@ -10,22 +10,22 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Large requests are streamed, unless they begin with binary data.
+// Invalid bytes are replaced wherever they are, and the backend gets the resulting length.
 func TestLargeBodiesAsText(t *testing.T) {
 	b := newBackend(t)
 	// Multibyte characters straddle all buffer boundaries.
 	text := strings.Repeat("né €𝄞 ", 9<<10)
 	for _, c := range []struct {
 		name, in, want string
-		// known and sized report whether the length is known before and after the conversion.
-		known, sized bool
+		// known reports whether the client announces the length.
+		known bool
 	}{
-		{"valid", text, text, true, true},
-		{"valid, of unknown length", text, text, false, false},
-		{"damaged", "\xff\xd8" + text, "\uFFFD\uFFFD" + text, true, true},
-		{"damaged, of unknown length", "\xff\xd8" + text, "\uFFFD\uFFFD" + text, false, false},
-		{"damaged at the end", text + "\xff", text + "?", true, true},
-		{"damaged at the end, of unknown length", text + "\xff", text + "\uFFFD", false, false},
+		{"valid", text, text, true},
+		{"valid, of unknown length", text, text, false},
+		{"damaged", "\xff\xd8" + text, "\uFFFD\uFFFD" + text, true},
+		{"damaged, of unknown length", "\xff\xd8" + text, "\uFFFD\uFFFD" + text, false},
+		{"damaged at the end", text + "\xff", text + "\uFFFD", true},
+		{"damaged at the end, of unknown length", text + "\xff", text + "\uFFFD", false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			f := front{in: integrationOf("HTTP_PROXY", b.URL), method: "POST", header: http.Header{"Content-Type": {"text/plain"}}, body: io.MultiReader(strings.NewReader(c.in))}
@@ -40,14 +40,12 @@ func TestLargeBodiesAsText(t *testing.T) {
 				_, _ = io.WriteString(w, c.in)
 			}
 			w := f.must(t)
-			if b.got.body != c.want || (b.got.length >= 0) != c.sized {
+			if b.got.body != c.want || b.got.length != int64(len(c.want)) {
 				t.Errorf("the backend got %d bytes, %d announced; want %d", len(b.got.body), b.got.length, len(c.want))
 			}
-			// A response is buffered, so its length is always known and may change.
-			want := strings.ReplaceAll(c.want, "?", "\uFFFD")
 			length := w.Header().Get("Content-Length")
-			if w.Body.String() != want || length != strconv.Itoa(len(want)) {
-				t.Errorf("the client got %d bytes, %q announced; want %d", w.Body.Len(), length, len(want))
+			if w.Body.String() != c.want || length != strconv.Itoa(len(c.want)) {
+				t.Errorf("the client got %d bytes, %q announced; want %d", w.Body.Len(), length, len(c.want))
 			}
 		})
 	}

@@ -27,7 +27,8 @@ type Trace struct {
 	Returned int
 	Response http.Header
 
-	RequestBody, ResponseBody Excerpt
+	// InputBody is the client's body as the mappings have read it, and RequestBody is the body for the backend.
+	InputBody, RequestBody, ResponseBody Excerpt
 	// recording is true once a body is being copied to ResponseBody.
 	recording bool
 }
@@ -38,6 +39,12 @@ const MaxExcerpt = 4 << 10
 // Excerpt is the beginning of a body.
 type Excerpt []byte
 
+// ReadExcerpt returns the beginning of a body, as far as it can be read.
+func ReadExcerpt(body io.Reader) Excerpt {
+	text, _ := io.ReadAll(io.LimitReader(body, MaxExcerpt))
+	return text
+}
+
 // Add appends as much of p as fits.
 func (x *Excerpt) Add(p []byte) {
 	if room := MaxExcerpt - len(*x); room > 0 {
@@ -45,9 +52,7 @@ func (x *Excerpt) Add(p []byte) {
 	}
 }
 
-// Of wraps a body so that the bytes read from it are added to the excerpt.
-func (x *Excerpt) Of(body io.ReadCloser) io.ReadCloser { return &excerptReader{body, x} }
-
+// excerptReader adds the bytes that are read to an excerpt.
 type excerptReader struct {
 	io.ReadCloser
 	kept *Excerpt
@@ -59,8 +64,15 @@ func (r *excerptReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// mapInput records the body that the request mappings have read.
+func (t *Trace) mapInput(body []byte) {
+	if t != nil && t.Data {
+		t.InputBody.Add(body)
+	}
+}
+
 // send records that the request is being sent now. If t.Data is set, it also records the URI, the headers
-// and, if the body is in memory, the start of the body.
+// and the start of the body.
 func (t *Trace) send(out *http.Request) {
 	if t == nil {
 		return
@@ -77,9 +89,7 @@ func (t *Trace) send(out *http.Request) {
 	}
 	if out.GetBody != nil {
 		if body, err := out.GetBody(); err == nil {
-			// Reading cannot fail, because the body is in memory.
-			text, _ := io.ReadAll(io.LimitReader(body, MaxExcerpt))
-			t.RequestBody.Add(text)
+			t.RequestBody = ReadExcerpt(body)
 		}
 	}
 }
@@ -107,7 +117,7 @@ func (t *Trace) excerpt(body io.ReadCloser) io.ReadCloser {
 		return body
 	}
 	t.recording = true
-	return t.ResponseBody.Of(body)
+	return &excerptReader{body, &t.ResponseBody}
 }
 
 // receivePrelude records that a streaming function has sent its status and headers.

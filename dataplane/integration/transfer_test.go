@@ -132,9 +132,9 @@ func FuzzTextChecker(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		for _, split := range []func(io.Reader) io.Reader{iotest.OneByteReader, iotest.DataErrReader} {
-			checker := &textChecker{Reader: split(bytes.NewReader(body))}
-			if _, _ = io.Copy(io.Discard, checker); checker.invalid == utf8.Valid(body) {
-				t.Errorf("%q: invalid is %v", body, checker.invalid)
+			checker := &checkedReader{Reader: split(bytes.NewReader(body))}
+			if _, _ = io.Copy(io.Discard, checker); checker.isText() != utf8.Valid(body) {
+				t.Errorf("%q: isText is %v", body, checker.isText())
 			}
 		}
 	})

@@ -29,32 +29,6 @@ func (in *Input) text(body []byte) []byte {
 	return text
 }
 
-// TextPart is like Text for one chunk of a streamed body. A chunk other than the last may end in the middle
-// of a character. rest is the number of those trailing bytes; they are left out of text, and the caller
-// must prepend them to the next chunk. If sized is true, a Content-Length was already sent, so each
-// malformed byte is replaced in place by "?", which keeps the length.
-func TextPart(part []byte, last, sized bool) (text []byte, rest int) {
-	if !last {
-		rest = Unfinished(part)
-		part = part[:len(part)-rest]
-	}
-	if !sized || utf8.Valid(part) {
-		return Text(part), rest
-	}
-	for i := 0; i < len(part); {
-		c, size := utf8.DecodeRune(part[i:])
-		if c == utf8.RuneError && size == 1 {
-			part[i] = '?'
-		}
-		i += size
-	}
-	return part, rest
-}
-
-// IsText reports whether the beginning of a body is valid UTF-8. It ignores an incomplete character at the
-// end.
-func IsText(head []byte) bool { return utf8.Valid(head[:len(head)-Unfinished(head)]) }
-
 // Unfinished returns the number of trailing bytes that may be an incomplete character.
 func Unfinished(text []byte) int {
 	for n := 1; n < utf8.UTFMax && n <= len(text); n++ {

@@ -17,7 +17,7 @@ func TestBodiesKeepTheirContent(t *testing.T) {
 	for range 50 {
 		cfg := Config{Memory: 1 + random.Int64N(12*BlockSize), Dir: t.TempDir()}
 		s := NewStore(cfg)
-		bodies := []Body{s.NewBody(), s.NewBody(), s.NewBody()}
+		bodies := []Body{s.NewBody("api"), s.NewBody("api"), s.NewBody("api")}
 		want := make([][]byte, len(bodies))
 		for range 20 {
 			i := random.IntN(len(bodies))
@@ -53,7 +53,7 @@ func TestFullStore(t *testing.T) {
 		"limit for files": {Memory: 1, Disk: 1, Dir: t.TempDir()},
 		"no directory":    {Memory: 1, Dir: filepath.Join(t.TempDir(), "missing")},
 	} {
-		body := NewStore(cfg).NewBody()
+		body := NewStore(cfg).NewBody("api")
 		if _, err := body.Write(make([]byte, BlockSize)); err != nil {
 			t.Errorf("%s: a small body got %v", name, err)
 		}
@@ -65,7 +65,7 @@ func TestFullStore(t *testing.T) {
 }
 
 func TestFilesAreEncrypted(t *testing.T) {
-	body := NewStore(Config{Memory: 1, Dir: t.TempDir()}).NewBody()
+	body := NewStore(Config{Memory: 1, Dir: t.TempDir()}).NewBody("api")
 	defer body.Release()
 	secret := []byte("a secret token")
 	if _, err := body.Write(bytes.Repeat(secret, BlockSize)); err != nil {

@@ -5,26 +5,27 @@ import (
 	"crypto/cipher"
 	"crypto/rand"
 	"fmt"
-	"io"
 	"os"
 
+	"github.com/posternhq/postern/internal/fairshare"
 	"github.com/posternhq/postern/internal/file/stall"
 )
 
-// tempFile holds blocks of one body. Responses may contain secrets, so the file is encrypted with a key that exists
+// tempFile holds blocks of one body. Bodies may contain secrets, so the file is encrypted with a key that exists
 // only in memory.
 type tempFile struct {
 	file *os.File
 	// linked is true if the file still has a name. Windows cannot remove an open file.
-	linked  bool
-	size    int64
-	disk    *budget
-	guard   *stall.Guard
-	key     cipher.Block
-	encrypt cipher.Stream
+	linked bool
+	size   int64
+	// space and descriptor are the holder's claims to the file's bytes and to an open file.
+	space, descriptor fairshare.Claim
+	guard             *stall.Guard
+	key               cipher.Block
+	encrypt           cipher.Stream
 }
 
-func newTempFile(s *Store) (*tempFile, error) {
+func newTempFile(s *Store, holder string) (*tempFile, error) {
 	var secret [16]byte
 	// crypto/rand's Read never returns an error.
 	_, _ = rand.Read(secret[:])
@@ -32,10 +33,14 @@ func newTempFile(s *Store) (*tempFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &tempFile{disk: &s.disk, guard: &s.guard, key: key}
+	f := &tempFile{space: s.disk.Claim(holder), descriptor: fairshare.Files.Claim(holder), guard: &s.guard, key: key}
+	if err := f.descriptor.Take(1); err != nil {
+		return nil, err
+	}
 	err = s.guard.Do(func() error { return f.create(s.dir) })
 	if err != nil {
-		return nil, fmt.Errorf("%w, and no temporary file can be created: %w", ErrFull, err)
+		f.descriptor.Release()
+		return nil, fmt.Errorf("give the edge a writable TMPDIR: %w", err)
 	}
 	f.encrypt = f.keyStream()
 	return f, nil
@@ -57,10 +62,9 @@ func (f *tempFile) keyStream() cipher.Stream {
 
 // append writes a block to the file.
 func (f *tempFile) append(b *block) error {
-	if !f.disk.take(BlockSize) {
-		return fmt.Errorf("%w, and the temporary files have reached %d MiB", ErrFull, f.disk.limit>>20)
+	if err := f.space.Take(BlockSize); err != nil {
+		return err
 	}
-	f.size += BlockSize
 	encrypted := blocks.Get().(*block)
 	f.encrypt.XORKeyStream(encrypted[:], b[:])
 	_, err := stall.Call(f.guard, func() (int, error) {
@@ -68,26 +72,33 @@ func (f *tempFile) append(b *block) error {
 		return f.file.Write(encrypted[:])
 	})
 	if err != nil {
-		return fmt.Errorf("%w, and a temporary file cannot be written: %w", ErrFull, err)
+		return fmt.Errorf("write a temporary file: %w", err)
 	}
+	f.size += BlockSize
 	return nil
 }
 
-func (f *tempFile) copyTo(w io.Writer) error {
-	// The block returns to the pool only after success, because an abandoned read keeps using it.
-	b := blocks.Get().(*block)
-	decrypt := f.keyStream()
-	for offset := int64(0); offset < f.size; offset += BlockSize {
-		if _, err := stall.Call(f.guard, func() (int, error) { return f.file.ReadAt(b[:], offset) }); err != nil {
-			return err
-		}
-		decrypt.XORKeyStream(b[:], b[:])
-		if _, err := w.Write(b[:]); err != nil {
-			return err
-		}
+// fileReader reads the blocks of a tempFile in order.
+type fileReader struct {
+	offset  int64
+	decrypt cipher.Stream
+	// buffer never returns to the pool, because an abandoned read keeps using it.
+	buffer *block
+}
+
+// next returns the next block, which is valid until the following call.
+func (r *fileReader) next(f *tempFile) ([]byte, error) {
+	if r.buffer == nil {
+		r.buffer = blocks.Get().(*block)
+		r.decrypt = f.keyStream()
 	}
-	blocks.Put(b)
-	return nil
+	b, offset := r.buffer[:], r.offset
+	if _, err := stall.Call(f.guard, func() (int, error) { return f.file.ReadAt(b, offset) }); err != nil {
+		return nil, fmt.Errorf("%w: read a temporary file: %w", ErrFull, err)
+	}
+	r.offset += BlockSize
+	r.decrypt.XORKeyStream(b, b)
+	return b, nil
 }
 
 func (f *tempFile) remove() {
@@ -99,5 +110,6 @@ func (f *tempFile) remove() {
 		}
 		return err
 	})
-	f.disk.release(f.size)
+	f.space.Release()
+	f.descriptor.Release()
 }

@@ -41,7 +41,7 @@ import (
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/internal/aws/awsmodel"
 	"github.com/posternhq/postern/internal/aws/lambda"
-	"github.com/posternhq/postern/internal/bodies"
+	"github.com/posternhq/postern/internal/fairshare"
 	"github.com/posternhq/postern/internal/httpguard"
 	"github.com/posternhq/postern/internal/outage"
 	"github.com/posternhq/postern/internal/vpc/flow"
@@ -166,7 +166,7 @@ type Gateway struct {
 	stopping        func() bool
 	routeProgram    func(source netip.Addr, host string, port int32) (ProgramCall, bool)
 	// bodies limits the memory for request bodies whose signatures are not verified yet.
-	bodies bodies.Memory
+	bodies *fairshare.Limit
 
 	// services maps each signing name to the services that use it.
 	services map[string][]service
@@ -212,8 +212,7 @@ func New(cfg Config) (*Gateway, error) {
 		stopping:        cfg.Stopping,
 		routeProgram:    cfg.RouteProgramCall,
 	}
-	g.bodies.Limit = maxUnverifiedBodyBytes
-	g.bodies.Largest = maxLambdaBodyBytes
+	g.bodies = fairshare.UnverifiedBodies(maxUnverifiedBodyBytes, maxLambdaBodyBytes)
 	if g.logger == nil {
 		g.logger = slog.New(slog.DiscardHandler)
 	}
@@ -460,12 +459,12 @@ func (g *Gateway) authenticate(
 	if kind == awsv1.Protocol_KIND_UNSPECIFIED {
 		kind = awsv1.Protocol_KIND_REST_JSON
 	}
-	var share bodies.Share
+	var share fairshare.Claim
 	defer share.Release()
 	var read func(accessKeyID string) ([]byte, *apierr.Error)
 	if body != nil {
 		read = func(accessKeyID string) ([]byte, *apierr.Error) {
-			share = g.bodies.Share(accessKeyID)
+			share = g.bodies.Claim(accessKeyID)
 			r.Body = struct {
 				io.Reader
 				io.Closer

@@ -21,6 +21,7 @@ import (
 	"github.com/posternhq/postern/controlplane/api/constraint"
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/envelope"
+	"github.com/posternhq/postern/internal/fairshare"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 	route53v1 "github.com/posternhq/postern/proto/postern/route53/v1"
@@ -506,7 +507,7 @@ func TestBodyMemory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g.bodies.Limit, g.bodies.Largest = 12, 12
+	g.bodies = fairshare.UnverifiedBodies(12, 12)
 	for _, c := range []struct {
 		body string
 		want int
@@ -518,7 +519,7 @@ func TestBodyMemory(t *testing.T) {
 		if w.Code != c.want {
 			t.Errorf("%s: %d %s, want %d", c.body, w.Code, w.Body, c.want)
 		}
-		if n := g.bodies.Size(); n != 0 {
+		if n := g.bodies.Used(); n != 0 {
 			t.Errorf("%s: %d bytes are still held", c.body, n)
 		}
 	}

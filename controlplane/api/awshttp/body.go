@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/apierr"
-	"github.com/posternhq/postern/internal/bodies"
+	"github.com/posternhq/postern/internal/fairshare"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
@@ -35,7 +35,7 @@ func readBody(w http.ResponseWriter, r *http.Request, protocol *awsv1.Protocol) 
 		}
 		return nil, apierr.New(apierr.KindTooLarge, "", "Request size exceeded %d bytes%s", limit, hint)
 	}
-	if errors.Is(err, bodies.ErrLimit) {
+	if errors.As(err, new(*fairshare.Shortage)) {
 		return nil, apierr.New(apierr.KindUnavailable, "", "The request body could not be read: %v", err)
 	}
 	if err != nil {

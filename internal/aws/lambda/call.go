@@ -29,6 +29,8 @@ type Call struct {
 	Operation Operation
 	// Payload is the event, as JSON.
 	Payload []byte
+	// Stored replaces Payload, unless it is nil.
+	Stored StoredPayload
 	// Header holds additional request headers, which are sent unchanged along with those that Lambda's
 	// Invoke API requires.
 	Header map[string][]string
@@ -37,6 +39,12 @@ type Call struct {
 	Credentials aws.Credentials
 	// Time is the time at which the request is signed.
 	Time time.Time
+}
+
+// StoredPayload is an event that need not be in one piece of memory.
+type StoredPayload interface {
+	AttachTo(*http.Request)
+	SHA256() ([sha256.Size]byte, error)
 }
 
 var anyone = sigv4.Credentials{KeyID: "test", Secret: "test"}
@@ -61,6 +69,13 @@ func (e *Endpoint) Request(ctx context.Context, c Call) (*http.Request, error) {
 	if err != nil {
 		return nil, err
 	}
+	sum := sha256.Sum256(c.Payload)
+	if c.Stored != nil {
+		c.Stored.AttachTo(req)
+		if sum, err = c.Stored.SHA256(); err != nil {
+			return nil, err
+		}
+	}
 	req.URL, req.Host = &to, to.Host
 	for name, values := range c.Header {
 		req.Header[http.CanonicalHeaderKey(name)] = values
@@ -76,7 +91,7 @@ func (e *Endpoint) Request(ctx context.Context, c Call) (*http.Request, error) {
 	if !c.Credentials.HasKeys() {
 		credentials = anyone
 	}
-	if err := signer.Sign(req, credentials, region(c.ARN), sha256.Sum256(c.Payload), c.Time); err != nil {
+	if err := signer.Sign(req, credentials, region(c.ARN), sum, c.Time); err != nil {
 		return nil, err
 	}
 	return req, nil
