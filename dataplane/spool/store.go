@@ -7,6 +7,7 @@ package spool
 import (
 	"cmp"
 	"errors"
+	"time"
 
 	"github.com/posternhq/postern/internal/fairshare"
 	"github.com/posternhq/postern/internal/file/stall"
@@ -16,6 +17,9 @@ const (
 	// DefaultMemory and DefaultDisk are the default limits of a Store, in bytes.
 	DefaultMemory = 256 << 20
 	DefaultDisk   = 16 << 30
+	// slowDiskTime is how long an operation on a file may take before it counts as slow. Hundreds of bodies compete for the
+	// disk, and giving up on it breaks them all, whereas waiting delays only the bodies that are in files.
+	slowDiskTime = 10 * time.Second
 )
 
 // ErrFull is wrapped by the error for a body that fits neither into memory nor into a working temporary file.
@@ -48,6 +52,7 @@ var (
 func NewStore(cfg Config) *Store {
 	return &Store{
 		dir:    cfg.Dir,
+		guard:  stall.Guard{Extra: slowDiskTime},
 		memory: fairshare.Limit{Resource: bodyMemory, Size: cmp.Or(cfg.Memory, DefaultMemory)},
 		disk:   fairshare.Limit{Resource: bodyFiles, Size: cmp.Or(cfg.Disk, DefaultDisk)},
 	}

@@ -7,6 +7,7 @@ package stall
 import (
 	"context"
 	"errors"
+	"runtime"
 	"sync"
 	"time"
 
@@ -27,6 +28,8 @@ const (
 type Guard struct {
 	// Sched runs the operations. Nil means goroutines and real time.
 	Sched sched.Scheduler
+	// Extra is the time that each operation may take without using up Patience.
+	Extra time.Duration
 
 	mu sync.Mutex
 	// abandoned counts the abandoned operations that are still running.
@@ -49,6 +52,7 @@ func (g *Guard) Do(f func() error) error { return g.DoLong(0, f) }
 
 // DoLong is like Do for an operation that may take extra time.
 func (g *Guard) DoLong(extra time.Duration, f func() error) error {
+	extra += g.Extra
 	on := sched.Or(g.Sched)
 	left, ok := g.begin(on.Now())
 	if !ok {
@@ -61,11 +65,22 @@ func (g *Guard) DoLong(extra time.Duration, f func() error) error {
 		err := f()
 		g.finish(op, err, on.Now(), normalLatency+extra)
 	})
-	// Wait in two steps, so that an operation can still finish after the whole process was paused.
 	if on.Wait(context.Background(), left+extra, done) == sched.Late {
-		on.Wait(context.Background(), normalLatency, done)
+		awaitProcessor(on, done)
 	}
 	return g.resultOrAbandon(op)
+}
+
+// awaitProcessor lets a late operation finish if it has waited for the CPU and not for the disk, because the machine is busy or the
+// process was paused. Each round goes to the end of the scheduler's queue, so the wait grows with the load.
+func awaitProcessor(on sched.Scheduler, done <-chan struct{}) {
+	const rounds = 10
+	for range rounds {
+		runtime.Gosched()
+		if on.Wait(context.Background(), normalLatency/rounds, done) != sched.Late {
+			return
+		}
+	}
 }
 
 // begin returns the unused part of Patience, or false if no operation may start.

@@ -2,6 +2,8 @@ package stall
 
 import (
 	"errors"
+	"runtime"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -57,4 +59,45 @@ func TestOnlyReleasesRunDuringAHang(t *testing.T) {
 			t.Errorf("after the hang: %v after %d calls, want 2", err, calls)
 		}
 	})
+}
+
+func TestExtraTime(t *testing.T) {
+	for latency, want := range map[time.Duration]error{9 * time.Second: nil, 13 * time.Second: ErrStalled} {
+		synctest.Test(t, func(t *testing.T) {
+			g := Guard{Extra: 10 * time.Second}
+			for range 5 {
+				err := g.Do(func() error {
+					time.Sleep(latency)
+					return nil
+				})
+				if !errors.Is(err, want) {
+					t.Errorf("an operation of %v returned %v, want %v", latency, err, want)
+				}
+			}
+			time.Sleep(latency)
+		})
+	}
+}
+
+func TestBusyProcessIsNoHungDisk(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	var stop atomic.Bool
+	defer stop.Store(true)
+	for range 20 {
+		go func() {
+			for !stop.Load() {
+			}
+		}()
+	}
+	// Earlier delays have used up the patience.
+	g := Guard{delay: Patience, accounted: time.Now()}
+	err := g.Do(func() error {
+		// A goroutine queues for the processor in the same way after each system call.
+		runtime.Gosched()
+		runtime.Gosched()
+		return nil
+	})
+	if err != nil {
+		t.Error(err)
+	}
 }
