@@ -178,6 +178,7 @@ func New(cfg Config) (*Node, error) {
 		Stale:        func() bool { return cfg.MaxStaleness > 0 && n.freshness() > cfg.MaxStaleness },
 		OutageHit:    cfg.Faults.HitOutage,
 		Journal:      journal,
+		Shortages:    n.edge.Shortages(),
 		Logger:       logger.With("component", "balancer"),
 	})
 	var forwarded []string

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"net"
 	"net/netip"
 	"strconv"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/posternhq/postern/dataplane/simpath"
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
+	"github.com/posternhq/postern/internal/fairshare"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/outage"
 	"github.com/posternhq/postern/internal/vpc/relay"
@@ -20,10 +22,8 @@ import (
 )
 
 const (
-	// maxConnections limits the open connections of all load balancers, and maxWaiting those among them whose
-	// clients are not admitted.
-	maxConnections = 4096
-	maxWaiting     = 512
+	// maxWaiting limits the connections of all load balancers whose clients are not admitted.
+	maxWaiting = 512
 	// silence is how long a client that is not admitted gets no response. Linux gives up after about this time
 	// if its packets are dropped.
 	silence = 130 * time.Second
@@ -61,12 +61,13 @@ func (s *Server) accept(ctx context.Context, socket net.Listener, address string
 		}
 		s.work.Go(func() {
 			defer conn.Close()
+			s.connections.Add(1)
 			defer s.connections.Add(-1)
-			if s.connections.Add(1) > maxConnections {
-				return
-			}
+			ctx, cancel := context.WithCancel(ctx)
+			defer cancel()
 			defer context.AfterFunc(ctx, func() { conn.Close() })()
-			client := &clientConn{Conn: conn}
+			client := &clientConn{Conn: conn, abandon: cancel}
+			defer client.files.Release()
 			s.serve(ctx, client, address)
 			s.holdIfCut(client)
 		})
@@ -89,8 +90,19 @@ func (s *Server) serve(ctx context.Context, conn *clientConn, socket string) {
 	if s.current.Load().table.IsVPCLink(e.Entrance, source) {
 		c.link = newLinkConn(conn)
 		c.Conn = c.link
+	} else if err := conn.claimFiles(e); err != nil {
+		s.cfg.Shortages.Report(err)
+		conn.reset()
+		return
 	}
 	s.serveListener(ctx, e, admitted, c)
+}
+
+// claimFiles charges the client's and the target's sockets to a listener in one zone. The sockets of a VPC link's
+// connection are charged to the API instead.
+func (c *clientConn) claimFiles(e *entrance) error {
+	c.files = fairshare.Files.Claim(fmt.Sprintf("port %d of %s in %s", e.listener.GetPort(), e.balancer.GetArn(), e.node.GetZone()))
+	return c.files.Take(2)
 }
 
 // serveListener speaks the protocol of a listener with an admitted client.

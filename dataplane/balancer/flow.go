@@ -1,6 +1,7 @@
 package balancer
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
+	"github.com/posternhq/postern/internal/netx"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	elbv2v1 "github.com/posternhq/postern/proto/postern/elbv2/v1"
 )
@@ -52,6 +54,19 @@ func (s *Server) closeForbidden(c *configuration) {
 	defer s.flowsMu.Unlock()
 	for f := range s.flows {
 		c.endIfForbidden(f)
+	}
+}
+
+// abandonBrokenFlows ends the flows whose clients are gone. A flow cannot notice that by itself while it waits for a
+// target that hangs, because nothing reads from the client during a write to the target, or after the client's half-close.
+func (s *Server) abandonBrokenFlows() {
+	s.flowsMu.Lock()
+	flows := slices.Collect(maps.Keys(s.flows))
+	s.flowsMu.Unlock()
+	for _, f := range flows {
+		if netx.IsBroken(f.conn) {
+			f.conn.abandon()
+		}
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/posternhq/postern/internal/fairshare"
 	"github.com/posternhq/postern/internal/outage"
 	"github.com/posternhq/postern/internal/vpc/relay"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
@@ -25,6 +26,9 @@ type clientConn struct {
 	net.Conn
 	// cut is the flow that an outage has cut, or nil.
 	cut atomic.Pointer[flow]
+	// abandon ends all work for the connection.
+	abandon context.CancelFunc
+	files   fairshare.Claim
 }
 
 var errCut = errors.New("an outage has cut the connection")

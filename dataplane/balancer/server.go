@@ -15,6 +15,7 @@ import (
 	"github.com/posternhq/postern/dataplane/simpath"
 	"github.com/posternhq/postern/internal/aws/partition"
 	"github.com/posternhq/postern/internal/delivery"
+	"github.com/posternhq/postern/internal/fairshare"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/requestfeed"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
@@ -39,7 +40,9 @@ type Config struct {
 	OutageHit func(fault string)
 	// Journal, if set, records finished requests.
 	Journal *requestfeed.Journal
-	Logger  *slog.Logger
+	// Shortages, if set, is told of connections that are refused for lack of open files.
+	Shortages *fairshare.Reporter
+	Logger    *slog.Logger
 }
 
 // Server serves all load balancers of one edge.
@@ -145,6 +148,7 @@ func (s *Server) Run(ctx context.Context) error {
 			s.mu.Lock()
 			s.bind(s.current.Load())
 			s.mu.Unlock()
+			s.abandonBrokenFlows()
 		}
 	}
 

@@ -107,12 +107,15 @@ type bodyLab struct {
 	clients map[int]*http.Transport
 }
 
-func newBodyLab(t *testing.T, backend string, limits spool.Config) *bodyLab {
+func newBodyLab(t *testing.T, backend string, limits spool.Config, changes ...func(*Config)) *bodyLab {
 	w, bob := bodyWorld(backend)
 	l := &bodyLab{signer: bob, clients: map[int]*http.Transport{}}
 	l.running = start(t, w, func(c *Config) {
 		quiet(c)
 		c.Backends = integration.New(integration.Config{Network: netx.Host(), Bodies: limits, Relay: digestInService})
+		for _, change := range changes {
+			change(c)
+		}
 	})
 	for version := 1; version <= 2; version++ {
 		l.clients[version] = &http.Transport{

@@ -51,7 +51,7 @@ type Config struct {
 	EndpointListeners []listen.EndpointListener
 	// Trusted lists the peers from which PROXY protocol headers are accepted. By default there are none.
 	Trusted []netip.Prefix
-	// MaxConnections bounds the open connections; 0 means DefaultMaxConnections.
+	// MaxConnections is how many connections a lone API may have; 0 means DefaultMaxConnections.
 	MaxConnections int
 	// DrainTimeout is how long requests in flight have to finish when the edge stops; 0 means DefaultDrainTimeout.
 	DrainTimeout time.Duration
@@ -93,8 +93,7 @@ type Config struct {
 	Sched sched.Scheduler
 }
 
-// DefaultMaxConnections is the default limit on an edge's open connections, counting VPC endpoints and
-// public listeners together.
+// DefaultMaxConnections is the default of Config.MaxConnections.
 const DefaultMaxConnections = 8192
 
 // Edge serves requests.
@@ -196,6 +195,7 @@ func New(cfg Config) (*Edge, error) {
 		Public:         cfg.PublicAddr,
 		Trusted:        cfg.Trusted,
 		MaxConnections: cfg.MaxConnections,
+		Shortages:      e.shared.shortages,
 		DrainTimeout:   cmp.Or(cfg.DrainTimeout, DefaultDrainTimeout),
 		Network:        cfg.Network,
 		Now:            cfg.Now,

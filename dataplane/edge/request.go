@@ -91,6 +91,8 @@ type request struct {
 	body   *spool.Request
 	shared *sharedResources
 	turns  fairshare.Ticket
+	// files is the claim to the sockets with which the request calls its authorizer and its backend.
+	files fairshare.Claim
 
 	// The remaining fields are for the backend call and the response.
 	// httpRequest is set before the first step.
@@ -134,6 +136,7 @@ type request struct {
 // It keeps the data that was already received from the client.
 func (q *request) resetForSnapshot(in *servingSnapshot) {
 	q.canaryTicket.cancel()
+	q.files.Release()
 	*q = request{
 		snapshot: in, arrival: q.arrival, time: q.time, requestID: q.requestID, extendedID: q.extendedID,
 		verifier: q.verifier, out: q.out, body: q.body, httpRequest: q.httpRequest, originalMethod: q.originalMethod,
@@ -146,5 +149,6 @@ func (q *request) resetForSnapshot(in *servingSnapshot) {
 // verifier, which holds only its own buffers. Their size is bounded by the size of the request line and
 // headers.
 func (q *request) reset() {
+	q.files.Release()
 	*q = request{verifier: q.verifier}
 }

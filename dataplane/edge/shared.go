@@ -3,13 +3,17 @@ package edge
 import (
 	"fmt"
 	"log/slog"
+	"net/http"
 	"runtime"
+	"time"
 
+	"github.com/posternhq/postern/dataplane/compile"
+	"github.com/posternhq/postern/dataplane/listen"
 	"github.com/posternhq/postern/dataplane/spool"
 	"github.com/posternhq/postern/internal/fairshare"
 )
 
-// sharedResources holds what the APIs of an edge share, apart from the space for bodies.
+// sharedResources holds what the APIs of an edge share, apart from connections, files and the space for bodies.
 type sharedResources struct {
 	// unverified counts the bodies that are being received to verify their signatures.
 	unverified *fairshare.Limit
@@ -34,4 +38,52 @@ func (q *request) shed(err error) verdict {
 	q.shared.shortages.Report(err)
 	q.reason = err.Error()
 	return shareUsedUp
+}
+
+// Shortages returns the edge's metric and log of refusals for lack of a shared resource.
+func (e *Edge) Shortages() *fairshare.Reporter { return e.shared.shortages }
+
+// shedUploadTime is how long a client that is refused for lack of connections may take to finish its upload.
+const shedUploadTime = 2 * time.Second
+
+// shedConnection is like shed, and also frees the client's connection.
+func (q *request) shedConnection(r *http.Request, err error) verdict {
+	q.out.Header()["Connection"] = connectionClose
+	if q.body != nil && r.ProtoMajor == 1 {
+		listen.ConnectionOf(r.Context()).CloseAfter(shedUploadTime)
+	}
+	return q.shed(err)
+}
+
+func resolveAPIAndChargeConnection(e *Edge, q *request, r *http.Request) verdict {
+	if v := resolveAPI(e, q, r); v != allowed {
+		return v
+	}
+	if err := listen.ConnectionOf(r.Context()).ChargeTo(q.api.ID); err != nil {
+		return q.shedConnection(r, err)
+	}
+	return allowed
+}
+
+func resolveMethodAndClaimFiles(e *Edge, q *request, r *http.Request) verdict {
+	if v := resolveMethod(e, q, r); v != allowed {
+		return v
+	}
+	q.files = fairshare.Files.Claim(q.api.ID)
+	if err := q.files.Take(socketsOf(q.method)); err != nil {
+		return q.shedConnection(r, err)
+	}
+	return allowed
+}
+
+// socketsOf returns how many sockets a request needs at a time, besides the client's.
+func socketsOf(m *compile.Method) int64 {
+	switch {
+	case m.Integration.Link != "":
+		// The API also pays for the load balancer's two sockets, because other APIs may use the same listener.
+		return 3
+	case m.Integration.Calls(), m.Authorizer != nil:
+		return 1
+	}
+	return 0
 }

@@ -61,6 +61,8 @@ func FuzzSignedRequest(f *testing.F) {
 		}
 		q := &request{snapshot: e.current.Load(), arrival: viaA, time: time.Now()}
 		q.verifier = sigv4.Verifier{}
+		q.body = e.cfg.Backends.Requests().NewRequest(after)
+		defer q.body.Release()
 		v := e.routeAndAuthorize(q, after)
 		if v == allowed && !same {
 			t.Errorf("verified although changed:\n%s", changed)

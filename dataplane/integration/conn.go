@@ -33,6 +33,16 @@ func newConn(raw net.Conn) *conn {
 	return &conn{Conn: w, wire: w}
 }
 
+// resetUnlessFinished makes Close reset the connection, unlike closeFinished. A network load balancer cannot tell an
+// abandoned call from a half-closed one, and would keep its connection to a hung target until the idle timeout.
+func (c *conn) resetUnlessFinished() { netx.ResetOnClose(c.wire.Conn, true) }
+
+// closeFinished closes a connection on which no call is in progress.
+func (c *conn) closeFinished() {
+	netx.ResetOnClose(c.wire.Conn, false)
+	_ = c.Close()
+}
+
 // secure performs the TLS handshake. This is not left to net/http's Transport, because conn must sit above
 // TLS to notice when the backend closes the connection. The TLS close alert may arrive before the TCP
 // stream ends.

@@ -69,7 +69,11 @@ func (d dialer) dial(ctx context.Context, network, address string, opts []netx.O
 	if err != nil {
 		return nil, err
 	}
-	return newConn(raw), nil
+	c := newConn(raw)
+	if linkOf(ctx) != nil {
+		c.resetUnlessFinished()
+	}
+	return c, nil
 }
 
 // tlsConfig returns the configuration for a handshake with a host. l is the VPC link that leads there, or nil.

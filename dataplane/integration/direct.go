@@ -148,7 +148,7 @@ func (d *direct) exchange(l *line, r *http.Request) (*http.Response, error) {
 	l.head = -1
 	use.kept = !res.Close && res.StatusCode >= 200
 	if res.Body == http.NoBody {
-		use.end(use.kept)
+		use.end(true)
 		return res, nil
 	}
 	use.body, res.Body = res.Body, use
@@ -245,7 +245,7 @@ func (u *use) Read(p []byte) (int, error) {
 	n, err := u.body.Read(p)
 	if err != nil {
 		u.err = err
-		u.end(err == io.EOF && u.kept)
+		u.end(err == io.EOF)
 		if err == io.EOF && n > 0 {
 			err = nil
 		}
@@ -261,9 +261,9 @@ func (u *use) Close() error {
 	return nil
 }
 
-// finishSending ends the write of a large request, and reports whether the connection can still be reused.
-func (u *use) finishSending(isReusable bool) bool {
-	if isReusable {
+// finishSending ends the write of a large request, and reports whether all of the request was written.
+func (u *use) finishSending(isComplete bool) bool {
+	if isComplete {
 		select {
 		case err := <-u.sent:
 			return err == nil
@@ -275,14 +275,19 @@ func (u *use) finishSending(isReusable bool) bool {
 	return false
 }
 
-func (u *use) end(kept bool) {
+// end releases the connection. isComplete is true if the whole response has arrived.
+func (u *use) end(isComplete bool) {
 	u.ended = true
 	if u.sent != nil {
-		kept = u.finishSending(kept)
+		isComplete = u.finishSending(isComplete)
 	}
 	// Close the connection unless it can go back to the idle pool. It can't if the call's context was
 	// canceled, because interrupt has then set an expired deadline on it.
-	if !u.stop() || !kept || u.line.in.Buffered() > 0 || !u.by.keep(u.line) {
+	switch {
+	case u.stop() && isComplete && u.kept && u.line.in.Buffered() == 0 && u.by.keep(u.line):
+	case isComplete:
+		u.line.conn.closeFinished()
+	default:
 		_ = u.line.conn.Close()
 	}
 }
@@ -336,7 +341,7 @@ func (d *direct) take(to origin, safe bool) *line {
 		if l.open() {
 			return l
 		}
-		_ = l.conn.Close()
+		l.conn.closeFinished()
 	}
 }
 
@@ -371,7 +376,7 @@ func (d *direct) expire() {
 	for to, all := range d.idle {
 		old := 0
 		for old < len(all) && time.Since(all[old].since) >= idleTimeout {
-			_ = all[old].conn.Close()
+			all[old].conn.closeFinished()
 			old++
 		}
 		d.count -= old
@@ -395,7 +400,7 @@ func (d *direct) CloseIdleConnections() {
 	defer d.mu.Unlock()
 	for _, all := range d.idle {
 		for _, l := range all {
-			_ = l.conn.Close()
+			l.conn.closeFinished()
 		}
 	}
 	d.idle, d.count = nil, 0

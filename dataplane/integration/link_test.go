@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"net/netip"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/posternhq/postern/dataplane/mapping"
@@ -189,5 +190,31 @@ func TestLinkWithoutTarget(t *testing.T) {
 				t.Errorf("got the fault %v (%v), want %v", fault, err, c.want)
 			}
 		})
+	}
+}
+
+// A load balancer learns only from a reset that a call was abandoned.
+func TestLinkResetsOnlyUnfinishedCalls(t *testing.T) {
+	for response, want := range map[string]error{
+		"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok":                      nil,
+		"HTTP/1.1 200 OK\r\nContent-Length: 2\r\nConnection: close\r\n\r\nok": nil,
+		"HTTP/1.1 200 OK\r\nContent-Length: 99999999\r\n\r\n":                 syscall.ECONNRESET,
+		"no response\r\n\r\n": syscall.ECONNRESET,
+	} {
+		ended := make(chan error, 1)
+		balancer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			conn, _, _ := http.NewResponseController(w).Hijack()
+			defer conn.Close()
+			_, _ = io.WriteString(conn, response)
+			_, err := io.ReadAll(conn)
+			ended <- err
+		}))
+		p := New(Config{Network: netx.Host()})
+		_, _, _ = linked(t, p, "http://orders.invalid/x", []loadbalancer.Address{addressOf(balancer)}, nil)
+		p.Close()
+		if err := <-ended; !errors.Is(err, want) {
+			t.Errorf("after %q, the connection ended with %v, want %v", response, err, want)
+		}
+		balancer.Close()
 	}
 }

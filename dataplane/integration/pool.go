@@ -14,6 +14,7 @@ import (
 
 	"github.com/posternhq/postern/dataplane/spool"
 	"github.com/posternhq/postern/internal/aws/backendtls"
+	"github.com/posternhq/postern/internal/fairshare"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/resend"
 )
@@ -40,13 +41,19 @@ type Pool struct {
 	cfg Config
 	transports
 	requests, responses *spool.Store
+	relayed             fairshare.Limit
 
 	certificates certificates
 }
 
 // New returns a Pool. It opens no connection before the first call.
 func New(cfg Config) *Pool {
-	p := &Pool{cfg: cfg, requests: spool.NewStore(cfg.Bodies), responses: spool.NewStore(cfg.Bodies)}
+	p := &Pool{
+		cfg:       cfg,
+		requests:  spool.NewStore(cfg.Bodies),
+		responses: spool.NewStore(cfg.Bodies),
+		relayed:   fairshare.Limit{Resource: serviceCalls, Size: maxServiceCalls},
+	}
 	p.transports = p.newTransports(nil)
 	return p
 }

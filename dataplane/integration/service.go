@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/dataplane/permission"
+	"github.com/posternhq/postern/internal/fairshare"
 	"github.com/posternhq/postern/internal/tracing"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
@@ -27,6 +28,12 @@ type Origin struct {
 	// AccessKeyID is the key that signed the client's request, or "" if the method needs no signature.
 	AccessKeyID string
 }
+
+// maxServiceCalls stays below the 1,024 calls that a node takes on one connection. The edge also needs that connection
+// for its configuration and its certificates.
+const maxServiceCalls = 1000
+
+var serviceCalls = fairshare.Resource{Name: "service_calls", Problem: "the calls to AWS services: look for a service that hangs"}
 
 // serveService calls an AWS service other than Lambda.
 func (p *Pool) serveService(w http.ResponseWriter, c *Call) (Fault, error) {
@@ -54,8 +61,13 @@ func (p *Pool) serveService(w http.ResponseWriter, c *Call) (Fault, error) {
 		c.unsent.storeHTTP(c, out, bytes.Clone(body))
 		return None, nil
 	}
+	call := p.relayed.Claim(c.APIID)
+	if err := call.Take(1); err != nil {
+		return Overloaded, err
+	}
 	span := tracing.Call(out)
 	res, err := p.relay(ctx, c, out, body)
+	call.Release()
 	c.Sent = err == nil || ctx.Err() != nil
 	c.Trace.receive(res)
 	span.Returned(res, err)

@@ -22,8 +22,7 @@ func (s *Server) take(l net.Listener) error {
 		conn, err := l.Accept()
 		if err == nil {
 			delay = 5 * time.Millisecond
-			s.conns.Add(1)
-			go s.serveConn(conn.(*tls.Conn))
+			s.admit(conn.(*tls.Conn))
 			continue
 		}
 		var e net.Error
@@ -38,32 +37,31 @@ func (s *Server) take(l net.Listener) error {
 
 // serveLate serves a connection whose client was admitted only after it had connected.
 func (s *Server) serveLate(conn *vpce.Conn) {
-	if s.Draining() || s.conns.Load() >= int64(s.cfg.MaxConnections) {
+	if s.Draining() {
 		_ = conn.Close()
 		return
 	}
-	s.conns.Add(1)
-	go s.serveConn(tls.Server(conn, s.tls.outer))
+	s.admit(tls.Server(conn, s.tls.outer))
 }
 
 // serveConn serves a connection with the fast server of package http1, and hands the connection to net/http
 // at the first request that http1 does not support.
 func (s *Server) serveConn(conn *tls.Conn) {
-	ctx := withConn(context.Background(), conn)
+	ctx := s.connContext(context.Background(), conn)
 	if err := handshake(ctx, conn); err != nil {
 		s.http.ErrorLog.Printf("http: TLS handshake error from %s: %v", conn.RemoteAddr(), err)
 		_ = conn.Close()
-		s.conns.Add(-1)
+		s.forget(conn)
 		return
 	}
 	if conn.ConnectionState().NegotiatedProtocol == "h2" {
 		if !s.h2Conns.give(conn) {
-			s.conns.Add(-1)
+			s.forget(conn)
 		}
 		return
 	}
 	if rest := s.plain.Serve(ctx, conn); rest == nil || !s.others.give(rest) {
-		s.conns.Add(-1)
+		s.forget(conn)
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/posternhq/postern/dataplane/compile"
 	"github.com/posternhq/postern/dataplane/http1"
 	"github.com/posternhq/postern/dataplane/vpce"
+	"github.com/posternhq/postern/internal/fairshare"
 	"github.com/posternhq/postern/internal/netx"
 )
 
@@ -35,8 +36,9 @@ type Config struct {
 	EndpointListeners []EndpointListener
 	// Trusted lists the peers from which PROXY protocol headers are accepted.
 	Trusted []netip.Prefix
-	// MaxConnections bounds the open connections.
+	// MaxConnections is how many connections a lone API may have. Each address may have as many new connections.
 	MaxConnections int
+	Shortages      *fairshare.Reporter
 	// DrainTimeout is how long requests in flight have to finish when the server stops.
 	DrainTimeout time.Duration
 
@@ -80,7 +82,11 @@ type Server struct {
 	h2Conns *handover
 	tls     *tlsConfigs
 	silence vpce.Silence
-	conns   atomic.Int64
+
+	// connections maps the connection under each TLS connection to its *Connection, and conns is their number.
+	connections                    sync.Map
+	conns                          atomic.Int64
+	newConnections, apiConnections fairshare.Limit
 
 	draining atomic.Bool
 	// answered is the time of the latest response during shutdown, in Unix nanoseconds.
@@ -116,6 +122,7 @@ type Server struct {
 
 // New returns a Server that does not listen yet.
 func New(cfg Config) (*Server, error) {
+	size := fairshare.WithReserve(int64(cfg.MaxConnections))
 	s := &Server{
 		cfg:    cfg,
 		bound:  map[netip.AddrPort]*listener{},
@@ -123,6 +130,9 @@ func New(cfg Config) (*Server, error) {
 		retry:  make(chan struct{}, 1),
 		broken: make(chan error, 1),
 		quiet:  make(chan struct{}),
+
+		newConnections: fairshare.Limit{Resource: newConnections, Size: size},
+		apiConnections: fairshare.Limit{Resource: apiConnections, Size: size},
 	}
 	s.tls = newTLSConfigs(cfg.Table, s.certificate)
 	s.others = newHandover()
@@ -143,7 +153,7 @@ func New(cfg Config) (*Server, error) {
 func (s *Server) newHTTPServer() *http.Server {
 	return &http.Server{
 		Handler:           http.HandlerFunc(s.handle),
-		ConnContext:       withConn,
+		ConnContext:       s.connContext,
 		ConnState:         s.count,
 		ReadHeaderTimeout: 10 * time.Second,
 		ReadTimeout:       time.Minute,
@@ -240,12 +250,11 @@ func (s *Server) serve(ctx, own context.Context) error {
 	return err
 }
 
-// count is the http.Server's ConnState hook. It decrements the number of open connections when one closes;
-// the number was incremented when the connection was accepted.
+// count is the http.Server's ConnState hook. A handler hijacks a connection only to reset it.
 func (s *Server) count(c net.Conn, state http.ConnState) {
 	http1.ConnState(c, state)
-	if state == http.StateClosed {
-		s.conns.Add(-1)
+	if state == http.StateClosed || state == http.StateHijacked {
+		s.forget(c)
 	}
 }
 

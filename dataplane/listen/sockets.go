@@ -37,7 +37,6 @@ type listener struct {
 	net.Listener
 	// socket is the unwrapped listener of the operating system.
 	socket net.Listener
-	owner  *Server
 	last   atomic.Int64 // when the last connection was accepted, Unix nanoseconds
 }
 
@@ -175,7 +174,7 @@ func (s *Server) bind(addr netip.AddrPort) error {
 }
 
 func (s *Server) wrap(inner net.Listener, cfg vpce.Config) *listener {
-	l := &listener{Listener: inner, socket: inner, owner: s}
+	l := &listener{Listener: inner, socket: inner}
 	arriving := vpce.Listen(&counted{Listener: inner, of: l}, cfg)
 	l.Listener = tls.NewListener(arriving, s.tls.outer)
 	l.last.Store(time.Now().UnixNano())
@@ -308,22 +307,16 @@ func (s *Server) Degraded() string {
 	return strings.Join(append(reasons, s.conflicts()...), "; ")
 }
 
-// counted records when connections arrive, and closes those beyond the limit.
+// counted records when connections arrive.
 type counted struct {
 	net.Listener
 	of *listener
 }
 
 func (c *counted) Accept() (net.Conn, error) {
-	for {
-		conn, err := c.Listener.Accept()
-		if err != nil {
-			return nil, err
-		}
+	conn, err := c.Listener.Accept()
+	if err == nil {
 		c.of.last.Store(time.Now().UnixNano())
-		if c.of.owner.conns.Load() < int64(c.of.owner.cfg.MaxConnections) {
-			return conn, nil
-		}
-		conn.Close()
 	}
+	return conn, err
 }
