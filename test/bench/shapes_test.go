@@ -70,7 +70,7 @@ func BenchmarkShapes(b *testing.B) {
 // BenchmarkSlowerPaths measures an edge on both sides of each limit in dataplane/edge/DESIGN.md.
 func BenchmarkSlowerPaths(b *testing.B) {
 	needsProc(b)
-	plain, secure := proxyTo(httptest.NewServer), proxyTo(httptest.NewTLSServer)
+	plain := proxyTo(httptest.NewServer)
 	small, large := orderLines(1), orderLines(100)
 	withDependencies := `{"dependencies": {"price": ["kind"]}, ` + orderLineSchema[1:]
 	for _, path := range []struct {
@@ -80,7 +80,6 @@ func BenchmarkSlowerPaths(b *testing.B) {
 		{"chunked-request", shape{deploy: plain, body: small}, shape{deploy: plain, body: small, isChunked: true}},
 		{"body-above-32KiB", shape{deploy: plain, body: orderLines(32)}, shape{deploy: plain, body: orderLines(34)}},
 		{"body-above-256KiB", shape{deploy: plain, body: orderLines(255)}, shape{deploy: plain, body: orderLines(265)}},
-		{"body-above-1MiB", shape{deploy: secure, body: orderLines(1020)}, shape{deploy: secure, body: orderLines(1060)}},
 		{
 			"chunked-response",
 			shape{deploy: plain, body: small, response: small},

@@ -36,7 +36,7 @@ type Edge struct {
 	TrustedProxies []string      `name:"trusted-proxies" help:"Load balancers that may report the client's address and the endpoint address that it called, using PROXY protocol version 1 or 2. They must send the PROXY header on every connection; in health checks it may be LOCAL or UNKNOWN." placeholder:"CIDR"`
 	PosternHeaders string        `name:"postern-headers" enum:"on,off" default:"on" help:"Add the headers x-postern-version, x-postern-edge, x-postern-decision and x-postern-warning to responses."`
 	Denials        int           `default:"4096" help:"Number of latest denials to keep in memory for postern policy explain --decision: 0 to 1048576."`
-	BodyMemory     int           `name:"body-memory" default:"256" help:"Memory in MiB for the bodies of signed requests in flight, at least 10. One access key can use a quarter of it. Requests beyond these limits get status 503. Other bodies get the same amount again; beyond it, requests are streamed and responses use temporary files."`
+	BodyMemory     int           `name:"body-memory" default:"256" help:"Memory in MiB for the bodies of requests, and the same again for responses; at least 10. Further bodies go to temporary files, or else get status 503."`
 	Leave          bool          `help:"When this process is stopped, remove the edge from the cluster, so that postern wait no longer waits for it. To remove an edge that is not running, use postern admin places remove."`
 	drainFlags
 	apiLogFlags

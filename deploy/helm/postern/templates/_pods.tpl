@@ -70,7 +70,7 @@ volumes:
       secretName: {{ $root.Release.Name }}-{{ last . }}
       defaultMode: 0440
   {{- if eq (last .) "edge" }}
-  # An edge writes temporary files only if its buffered responses exceed --body-memory.
+  # An edge writes temporary files only if its buffered bodies exceed --body-memory.
   - name: scratch
     emptyDir: {}
   {{- end }}
