@@ -38,7 +38,9 @@ const (
 	plainIDs = "432ae5b6a3dad4dc0fdfaca77b2539dabad1f4c5"
 	// In the release named earlyVotes, a joining node gets its vote before it has caught up.
 	earlyVotes = "398195d8a2f36d731f197454f6305ae65e094654"
-	latest     = "abae037bb141018ba5ebaac588cc6845c081765f"
+	// Nodes of the release named ownClocks do not report their clocks to each other.
+	ownClocks = "abae037bb141018ba5ebaac588cc6845c081765f"
+	latest    = "7f7382d05219c8a1c3689192edf67a020fc22ab4"
 )
 
 var earlierReleases = flag.Bool("earlier-releases", false, "upgrade from the releases before the latest, instead of the latest")
@@ -70,6 +72,7 @@ func TestUpgrade(t *testing.T) {
 	t.Run("anonymous", func(t *testing.T) { upgrade(t, anonymous, true) })
 	t.Run("plainIDs", func(t *testing.T) { upgrade(t, plainIDs, true) })
 	t.Run("earlyVotes", func(t *testing.T) { upgrade(t, earlyVotes, true) })
+	t.Run("ownClocks", func(t *testing.T) { upgrade(t, ownClocks, true) })
 	t.Run("latest", func(t *testing.T) { upgrade(t, latest, true) })
 }
 
@@ -92,7 +95,8 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 	if commit == anonymous {
 		t.Run("signed", func(t *testing.T) { checkSignedCalls(t, old, current) })
 	}
-	hasClusterID := commit == plainIDs || commit == earlyVotes || commit == latest
+	hasRaftIDs := commit == earlyVotes || commit == ownClocks || commit == latest
+	hasClusterID := commit == plainIDs || hasRaftIDs
 	if hasClusterID {
 		t.Run("replaced", func(t *testing.T) { checkReplacementDuringUpgrade(t, commit, old, current) })
 	}
@@ -165,7 +169,7 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 			if err := clusters.StartAll(ctx, p); err != nil {
 				t.Fatal(err)
 			}
-			if (commit == earlyVotes || commit == latest) && i == len(binaries)-1 && p == c.Nodes[0] {
+			if hasRaftIDs && i == len(binaries)-1 && p == c.Nodes[0] {
 				// Only the first node is upgraded, so one node joins a leader of each release.
 				joinUnderLeader(ctx, t, c, "n4", current, c.Nodes[1])
 				joinUnderLeader(ctx, t, c, "n5", current, c.Nodes[0])
