@@ -24,6 +24,8 @@ MUTANTS ?=
 CHAOS ?=
 # Flags for make calibrate.
 CALIBRATE ?=
+# Flags for make compare-faults.
+COMPARE ?=
 # Flags for make search.
 SEARCH ?=
 # Flags for make agreement.
@@ -179,8 +181,14 @@ chaos: build ## Tests: all experiments on real processes, some minutes; CHAOS="-
 calibrate: ## Measurements: the lab's figures, real and simulated, beside an independent client's; CALIBRATE="-only disk" runs some cases
 	$(GO) test -count=1 -v -timeout 30m -run TestCalibrate ./test/calibrate -real $(CALIBRATE)
 
+LAST_RELEASE = $(firstword $(shell tail -n 1 test/release/testdata/releases.txt))
+
+.PHONY: compare-faults
+compare-faults: ## Releases: pairs of faults on this checkout and on the last release, about 20 minutes; COMPARE="-pairs 4" draws fewer
+	cd test/calibrate && POSTERN_REQUIRE_ALL=1 $(GO) test -count=1 -timeout 3h -run TestCompareFaults -real -old $(LAST_RELEASE) $(COMPARE)
+
 # RELEASED holds the image and the chart of the latest recorded release.
-RELEASED = bin/released/$(firstword $(shell tail -n 1 test/release/testdata/releases.txt))
+RELEASED = bin/released/$(LAST_RELEASE)
 
 bin/released/%/image.tar:
 	rm -rf $(@D)
@@ -247,6 +255,7 @@ pre-release: ## Releases: what CI leaves out: fuzzing, the benchmarks and the co
 	$(MAKE) search-mutants
 	$(MAKE) chaos
 	$(MAKE) upgrades
+	$(MAKE) compare-faults
 	PROFILE=$(PROFILE) $(GO) test -count=1 -timeout 30m ./test/packages
 	cd test/bench/policy && $(GO) test ./...
 	cd test/bench/dns && $(GO) test ./...

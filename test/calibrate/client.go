@@ -1,5 +1,5 @@
 // Package calibrate compares the figures of `postern chaos run`, real and simulated, with those of an independent client.
-// `make calibrate` runs the comparison.
+// `make calibrate` runs the comparison. `make compare-faults` uses such a client to compare two versions of Postern.
 //
 // The client and its statistics use only curl and the standard library, so that they cannot share a bug with the lab.
 package calibrate
@@ -26,8 +26,8 @@ const (
 
 // Addresses are the addresses at which users reach a cluster. CA is the path of its root certificate.
 type Addresses struct {
-	API, DNS, NameServer, CA string
-	EdgePort                 int `json:"edge_port"`
+	API, Admin, DNS, NameServer, CA string
+	EdgePort                        int `json:"edge_port"`
 }
 
 // Client uses a cluster like a loop of curl commands: each request opens a connection, and is not repeated.
@@ -127,7 +127,11 @@ func (c *Client) createZone() error {
 }
 
 func (c *Client) post(service, path, body string) ([]byte, error) {
-	request, err := http.NewRequest(http.MethodPost, "http://"+c.addresses.API+path, strings.NewReader(body))
+	return c.send(http.MethodPost, service, path, body)
+}
+
+func (c *Client) send(method, service, path, body string) ([]byte, error) {
+	request, err := http.NewRequest(method, "http://"+c.addresses.API+path, strings.NewReader(body))
 	if err != nil {
 		return nil, err
 	}

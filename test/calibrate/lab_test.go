@@ -55,13 +55,16 @@ func (l lab) command(t *testing.T, args ...string) {
 	}
 }
 
+const isolationMarker = "POSTERN_TEST_CALIBRATE_ISOLATED"
+
+func isIsolated() bool { return os.Getenv(isolationMarker) != "" }
+
 // runsIsolated reports whether the test runs in its own network and mount namespaces. Otherwise it runs the test there.
 func runsIsolated(t *testing.T) bool {
 	if !*measureReal {
 		t.Skip("it is a benchmark: run make calibrate")
 	}
-	const marker = "POSTERN_TEST_CALIBRATE_ISOLATED"
-	if os.Getenv(marker) != "" {
+	if isIsolated() {
 		must(t, shell("ip link set lo up"))
 		return true
 	}
@@ -70,7 +73,7 @@ func runsIsolated(t *testing.T) bool {
 		flags = append(flags, "--map-root-user")
 	}
 	again := exec.CommandContext(t.Context(), "unshare", slices.Concat(flags, os.Args, []string{"-test.run=^" + t.Name() + "$"})...)
-	again.Env = append(os.Environ(), marker+"=1")
+	again.Env = append(os.Environ(), isolationMarker+"=1")
 	again.Stdout = os.Stdout
 	again.Stderr = os.Stderr
 	must(t, again.Run())

@@ -92,3 +92,18 @@ func (all Samples) RecoverySince(began time.Time, slow float64) float64 {
 	}
 	return 0
 }
+
+// LongestPause returns the longest time within a period in which no request succeeded.
+func (all Samples) LongestPause(from, to time.Time) (longest time.Duration) {
+	successes := []time.Time{from, to}
+	for _, s := range all {
+		if !s.failed && s.ended.After(from) && s.ended.Before(to) {
+			successes = append(successes, s.ended)
+		}
+	}
+	slices.SortFunc(successes, time.Time.Compare)
+	for i, next := range successes[1:] {
+		longest = max(longest, next.Sub(successes[i]))
+	}
+	return longest
+}

@@ -7,7 +7,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -19,7 +18,6 @@ import (
 
 	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/test/clusters"
-	"github.com/posternhq/postern/test/optional"
 	"github.com/posternhq/postern/test/poll"
 	"github.com/posternhq/postern/test/tenant"
 )
@@ -219,28 +217,6 @@ func answers(ctx context.Context, t *testing.T, node *processes.Process, api str
 		return true
 	})
 	return all
-}
-
-// checkout returns a temporary work tree of a commit. It skips the test if the commit or its modules are unavailable.
-func checkout(t *testing.T, id string) string {
-	t.Helper()
-	optional.Commit(t, root, id)
-	tree := filepath.Join(t.TempDir(), "tree")
-	run(t, root, "git", "worktree", "add", "--detach", tree, id)
-	t.Cleanup(func() { run(t, root, "git", "worktree", "remove", "--force", tree) })
-	optional.Modules(t, tree)
-	return tree
-}
-
-func run(t *testing.T, dir, name string, args ...string) string {
-	t.Helper()
-	cmd := exec.Command(name, args...)
-	cmd.Dir = dir
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		t.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, out)
-	}
-	return string(out)
 }
 
 func write(t *testing.T, file string, data []byte) {

@@ -42,7 +42,6 @@ import (
 )
 
 const (
-	root     = "../.."
 	here     = "test/release"
 	accepted = "testdata/accepted.txt"
 )

@@ -8,7 +8,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -55,9 +54,7 @@ func buildRelease(t *testing.T, commit, dir string) string {
 	if isEarlier := commit != latest; isEarlier != *earlierReleases {
 		t.Skip("make test-slow builds the latest release, and make upgrades builds the earlier ones")
 	}
-	binary := filepath.Join(dir, "postern-old")
-	run(t, checkout(t, commit), "go", "build", "-o", binary, "./cmd/postern")
-	return binary
+	return Build(t, commit, dir)
 }
 
 // TestUpgrade upgrades a cluster of an earlier version process by process while it is in use. After
