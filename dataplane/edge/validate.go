@@ -19,6 +19,9 @@ func validateRequest(_ *Edge, q *request, r *http.Request) verdict {
 		}
 	}
 	if q.probe == nil {
+		if err := q.shared.work.CheckBacklog(q.api.ID); err != nil {
+			return q.shed(err)
+		}
 		q.turns = q.shared.work.Ticket(q.api.ID)
 	}
 	if v := q.receiveBody(r); v != allowed {

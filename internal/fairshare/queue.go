@@ -5,6 +5,7 @@ import (
 	"context"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -33,6 +34,8 @@ var cpu = Resource{Name: "cpu", Problem: "the CPU time for templates, models and
 type Queue struct {
 	cores int
 	space *semaphore.Weighted
+	// waiters lets CheckBacklog avoid the lock.
+	waiters atomic.Int64
 
 	mu sync.Mutex
 	// lanes contains only lanes that have a computation in progress.
@@ -46,9 +49,15 @@ type laneKey struct {
 
 type lane struct {
 	running int
-	// admitted and fresh hold a channel for each waiting request, oldest first. Closing the channel starts the turn.
+	// admitted and fresh hold a waiter for each waiting request, oldest first.
 	admitted, fresh list.List
 	lastLoss        time.Time
+}
+
+type waiter struct {
+	since time.Time
+	// started is closed when the turn starts.
+	started chan struct{}
 }
 
 var unusedLanes = sync.Pool{New: func() any { return new(lane) }}
@@ -56,6 +65,23 @@ var unusedLanes = sync.Pool{New: func() any { return new(lane) }}
 // NewQueue returns an empty Queue.
 func NewQueue(cores int) *Queue {
 	return &Queue{cores: cores, space: semaphore.NewWeighted(workSpace), lanes: map[laneKey]*lane{}}
+}
+
+// CheckBacklog returns a *Shortage if a holder's admitted requests wait too long. Those requests are never refused, so only
+// refusing new ones bounds the work on responses.
+func (q *Queue) CheckBacklog(holder string) error {
+	if q.waiters.Load() == 0 {
+		return nil
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, isLarge := range [...]bool{false, true} {
+		l := q.lanes[laneKey{holder: holder, isLarge: isLarge}]
+		if l != nil && l.admitted.Len() > 0 && time.Since(l.admitted.Front().Value.(waiter).since) > maxWait {
+			return &Shortage{Resource: cpu, Holder: holder}
+		}
+	}
+	return nil
 }
 
 // Ticket lets one request take turns. The zero Ticket never waits.
@@ -138,7 +164,9 @@ func (q *Queue) enter(ctx context.Context, key laneKey, isAdmitted bool) (err er
 		timeout = time.After(maxWait)
 	}
 	started := make(chan struct{})
-	position := waiting.PushBack(started)
+	position := waiting.PushBack(waiter{since: time.Now(), started: started})
+	q.waiters.Add(1)
+	defer q.waiters.Add(-1)
 	q.mu.Unlock()
 
 	select {
@@ -181,7 +209,7 @@ func (q *Queue) passTurn(key laneKey) {
 		if time.Since(l.lastLoss) < overloadTime {
 			next = waiting.Back()
 		}
-		close(waiting.Remove(next).(chan struct{}))
+		close(waiting.Remove(next).(waiter).started)
 	case l.running > 1:
 		l.running--
 	default:

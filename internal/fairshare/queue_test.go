@@ -103,3 +103,25 @@ func TestWhoWaitsBehindALargeComputation(t *testing.T) {
 		})
 	}
 }
+
+func TestBacklogOfResponsesRefusesNewRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := NewQueue(1)
+		for range 1000 {
+			go func() {
+				ticket := q.Ticket("busy")
+				ticket.Admit()
+				turn, _ := ticket.Begin(t.Context(), 1<<20)
+				time.Sleep(workTime)
+				turn.End()
+			}()
+		}
+		// The backlog lasts 20 seconds.
+		for _, isRefused := range []bool{false, true, false} {
+			time.Sleep(8 * time.Second)
+			if err := q.CheckBacklog("busy"); (err != nil) != isRefused || q.CheckBacklog("other") != nil {
+				t.Errorf("got %v, want a refusal of only the busy holder: %v", err, isRefused)
+			}
+		}
+	})
+}
