@@ -47,6 +47,13 @@ type StoredPayload interface {
 	SHA256() ([sha256.Size]byte, error)
 }
 
+func (c *Call) payloadHash() ([sha256.Size]byte, error) {
+	if c.Stored != nil {
+		return c.Stored.SHA256()
+	}
+	return sha256.Sum256(c.Payload), nil
+}
+
 var anyone = sigv4.Credentials{KeyID: "test", Secret: "test"}
 
 // Environment returns the credentials that AWS clients read from the environment.
@@ -69,12 +76,12 @@ func (e *Endpoint) Request(ctx context.Context, c Call) (*http.Request, error) {
 	if err != nil {
 		return nil, err
 	}
-	sum := sha256.Sum256(c.Payload)
 	if c.Stored != nil {
 		c.Stored.AttachTo(req)
-		if sum, err = c.Stored.SHA256(); err != nil {
-			return nil, err
-		}
+	}
+	sum, err := c.payloadHash()
+	if err != nil {
+		return nil, err
 	}
 	req.URL, req.Host = &to, to.Host
 	for name, values := range c.Header {
