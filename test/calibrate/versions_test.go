@@ -61,18 +61,29 @@ var harmKinds = [numHarmKinds]struct {
 
 func (k harmKind) String() string { return harmKinds[k].name }
 
-// confirmations is the number of consecutive rounds in which a figure must be worse. Chance alone does that once in 1,000
-// pairs, even for a figure that jumps between two values.
+// confirmations is the number of rounds in which a figure must be worse. One round after the first may disagree, because the
+// old version can be unlucky too. Chance alone then confirms a figure once in 250 pairs, even if it jumps between two values.
 const confirmations = 5
 
-// worseFigures repeats a round for as long as some figure has been worse in each round, and returns those figures.
+// worseFigures repeats a round until each figure is either confirmed to be worse or cleared, and returns the worse figures.
 func worseFigures(round func() (before, after harm)) (worse []harmKind) {
-	for kind := range numHarmKinds {
-		worse = append(worse, kind)
-	}
-	for i := 0; i < confirmations && len(worse) > 0; i++ {
+	var timesWorse [numHarmKinds]int
+	for rounds, isOpen := 1, true; isOpen; rounds++ {
 		before, after := round()
-		worse = slices.DeleteFunc(worse, func(k harmKind) bool { return after[k] <= worseFactor*before[k]+harmKinds[k].slack })
+		isOpen = false
+		worse = nil
+		for k := range numHarmKinds {
+			isSuspect := rounds == 1 || timesWorse[k] > 0
+			if isSuspect && after[k] > worseFactor*before[k]+harmKinds[k].slack {
+				timesWorse[k]++
+			}
+			switch {
+			case timesWorse[k] >= confirmations:
+				worse = append(worse, k)
+			case timesWorse[k] >= max(rounds-1, 1):
+				isOpen = true
+			}
+		}
 	}
 	return worse
 }
@@ -86,7 +97,8 @@ func TestWorseFigures(t *testing.T) {
 	}{
 		"a little longer":    {4, []float64{5.5}, false},
 		"never in both":      {never, []float64{never}, false},
-		"longer by chance":   {4, []float64{10, 10, 4}, false},
+		"longer by chance":   {4, []float64{10, 4, 10, 4}, false},
+		"one exception":      {4, []float64{10, 10, 4, 10, 10, 10}, true},
 		"longer every time":  {4, []float64{10, 7, 15, 10, 9}, true},
 		"no longer recovers": {70, slices.Repeat([]float64{never}, 5), true},
 	} {
@@ -119,7 +131,7 @@ func TestCompareFaults(t *testing.T) {
 			t.Parallel()
 			worse := worseFigures(func() (before, after harm) { return runSideBySide(t, p, binaries, backend.URL) })
 			if len(worse) > 0 {
-				t.Errorf("%q got worse in all %d rounds. This command repeats the pair:\n"+
+				t.Errorf("%q got worse in %d rounds. This command repeats the pair:\n"+
 					`make compare-faults COMPARE="-old=%s -new=%s -pair '%s'"`, worse, confirmations, *oldVersion, *newVersion, p)
 			}
 		})
