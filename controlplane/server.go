@@ -193,6 +193,9 @@ func New(cfg Config) (*Server, error) {
 		Observe:    cfg.ObserveOperation,
 		Logger:     cfg.Logger,
 		Registerer: cfg.Registerer,
+
+		// A cluster gets its ID only when no member runs a release from before IDs, and deduplication is older than IDs.
+		AllDeduplicate: func() bool { return s.describeCluster().GetId() != "" },
 	})
 	if err := s.initPublisher(keyring); err != nil {
 		return nil, err

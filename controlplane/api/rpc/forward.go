@@ -157,7 +157,7 @@ func forwardedMetadata(incoming metadata.MD) metadata.MD {
 	return out
 }
 
-// attempt runs a call on the leader. repeatable reports whether the leader would
+// attempt runs a call on the leader. After an error, repeatable reports whether the leader would
 // apply the same write only once.
 func (s *Server) attempt(
 	ctx context.Context,
@@ -193,16 +193,21 @@ func (s *Server) attempt(
 	} else {
 		s.forwardedOnStream.Inc()
 	}
-	_, repeatable = s.knowOnce.Load(address)
-	repeatable = repeatable && len(incoming.Get(envelope.Invocation)) > 0
 	if len(header) > 0 {
 		// SetHeader fails only if the headers were already sent, which no unary handler does.
 		_ = grpc.SetHeader(ctx, header)
 	}
 	if err != nil {
+		repeatable = len(incoming.Get(envelope.Invocation)) > 0 && s.deduplicates(address)
 		return nil, repeatable, broken(err)
 	}
-	return reply, repeatable, nil
+	return reply, false, nil
+}
+
+// deduplicates reports whether the node at an address is known to apply a repeated write only once.
+func (s *Server) deduplicates(address string) bool {
+	_, hasSaidSo := s.knowOnce.Load(address)
+	return hasSaidSo || s.cfg.AllDeduplicate != nil && s.cfg.AllDeduplicate()
 }
 
 // invokeUnary forwards a call to the leader at address as a unary call, and returns the headers of the response.
