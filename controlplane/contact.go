@@ -10,6 +10,7 @@ import (
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/posternhq/postern/internal/liveness"
+	"github.com/posternhq/postern/internal/sched"
 )
 
 // contactCheckInterval is how often a node checks its contact with the leader when nothing
@@ -59,9 +60,13 @@ func (c *leaderContact) setServing(services []string, ok bool) {
 	}
 }
 
+func (s *Server) withContactLimit(ctx context.Context, limit liveness.Limit) (context.Context, context.CancelFunc) {
+	return liveness.Source(s.node.ContactTiming).WithLimit(ctx, sched.Goroutines{}, limit)
+}
+
 // checkLeaderContact checks the contact with the leader by making a linearizable read.
 func (s *Server) checkLeaderContact(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, s.node.Timing().Duration(liveness.QuickRead))
+	ctx, cancel := s.withContactLimit(ctx, liveness.QuickRead)
 	defer cancel()
 	_, err := s.node.ReadView(ctx)
 	return err
@@ -74,7 +79,7 @@ func (s *Server) monitorLeaderContact(ctx context.Context) error {
 	s.contact.setServing(services, false)
 	for {
 		changed := s.node.LeadershipChanged()
-		asking, cancel := context.WithTimeout(ctx, s.node.Timing().Duration(limit))
+		asking, cancel := s.withContactLimit(ctx, limit)
 		index, err := s.node.LatestIndex(asking)
 		cancel()
 		if ctx.Err() != nil {
@@ -113,7 +118,7 @@ func (s *Server) monitorLeaderContact(ctx context.Context) error {
 func (s *Server) waitForCatchUp(ctx context.Context, index uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, s.node.Timing().Duration(liveness.Recovery))
 	defer cancel()
-	soon, cancelSoon := context.WithTimeout(ctx, s.node.Timing().Duration(liveness.Lag))
+	soon, cancelSoon := s.withContactLimit(ctx, liveness.Lag)
 	defer cancelSoon()
 	_, err := s.node.WaitIndex(soon, index)
 	s.publisher.SetLagging(err != nil)

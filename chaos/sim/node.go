@@ -69,6 +69,8 @@ func (l *cluster) startNode(m *member) error {
 		Logger:     l.recorder.logger(p),
 		Sched:      p,
 		Rand:       l.randomReader(),
+
+		AllDeduplicate: func() bool { return true },
 	})
 	n.barrier = publish.NewBarrier(publish.BarrierConfig{
 		View: n.leaderView, Store: c.store, Term: c.Term, Faults: n.faults, Sched: p, Schedule: delay.Schedule{Now: n.agreedTime},
@@ -174,13 +176,13 @@ const (
 func (n *node) monitorLeaderContact(ctx context.Context) {
 	for limit := liveness.PatientRead; ; limit = liveness.Contact {
 		changed := n.consensus.LeadershipChanged()
-		asking, cancel := sched.WithTimeout(ctx, n.p, n.consensus.timing().Duration(limit), nil)
+		asking, cancel := liveness.Source(n.consensus.contactTiming).WithLimit(ctx, n.p, limit)
 		index, err := n.consensus.LatestIndex(asking)
 		cancel()
 		n.cutOff = err != nil
 		n.publisher.SetLeaderContactLost(n.cutOff)
 		if err == nil {
-			soon, cancel := sched.WithTimeout(ctx, n.p, n.consensus.timing().Duration(liveness.Lag), nil)
+			soon, cancel := liveness.Source(n.consensus.contactTiming).WithLimit(ctx, n.p, liveness.Lag)
 			_, late := n.consensus.WaitIndex(soon, index)
 			cancel()
 			n.publisher.SetLagging(late != nil)
@@ -233,7 +235,7 @@ func (n *node) runDNSClockLoop(ctx context.Context) {
 func (n *node) serveUnary(ctx context.Context, method string, in, out proto.Message, header *metadata.MD) error {
 	if method == healthv1.Health_Check_FullMethodName {
 		answer := out.(*healthv1.HealthCheckResponse)
-		asking, cancel := sched.WithTimeout(ctx, n.p, n.consensus.timing().Duration(liveness.QuickRead), nil)
+		asking, cancel := liveness.Source(n.consensus.contactTiming).WithLimit(ctx, n.p, liveness.QuickRead)
 		defer cancel()
 		answer.Status = healthv1.HealthCheckResponse_SERVING
 		if _, err := n.consensus.ReadView(asking); err != nil || n.cutOff {

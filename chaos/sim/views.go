@@ -196,15 +196,35 @@ func (c *raftNode) LeadershipChanged() <-chan struct{} { return c.leadershipChan
 // Term returns the current term.
 func (c *raftNode) Term() uint64 { return c.term }
 
-// timing returns what a real node measures with its pings.
+// respondingPeers returns what a real node measures with its pings.
+func (c *raftNode) respondingPeers() (peers []liveness.Peer) {
+	network := c.cluster.network
+	for _, name := range c.cluster.nodes {
+		if p := network.processes[name]; p == nil || p.paused || p == c.p {
+			continue
+		}
+		out, back := network.faultsBetween(c.p.name, name), network.faultsBetween(name, c.p.name)
+		if !network.isCut(c.p.name, name) && !out.blackhole && !back.blackhole {
+			peers = append(peers, liveness.Peer{RoundTrip: out.delay + back.delay, IsVoter: true, IsLeader: name == c.leader})
+		}
+	}
+	return peers
+}
+
+// timing corresponds to cluster.Node.Timing.
 func (c *raftNode) timing() liveness.Timing {
 	timing := liveness.Timing{HeartbeatTimeout: c.cluster.heartbeatTimeout}
-	network := c.cluster.network
-	for _, peer := range c.cluster.nodes {
-		out, back := network.faultsBetween(c.p.name, peer), network.faultsBetween(peer, c.p.name)
-		if !network.isCut(c.p.name, peer) && !out.blackhole && !back.blackhole {
-			timing.RoundTrip = max(timing.RoundTrip, out.delay+back.delay)
-		}
+	for _, peer := range c.respondingPeers() {
+		timing.RoundTrip = max(timing.RoundTrip, peer.RoundTrip)
+	}
+	return timing
+}
+
+// contactTiming corresponds to cluster.Node.ContactTiming.
+func (c *raftNode) contactTiming() liveness.Timing {
+	timing := c.timing()
+	if !c.IsLeader() {
+		timing.RoundTrip = liveness.ContactRoundTrip(c.respondingPeers(), len(c.cluster.nodes)/2)
 	}
 	return timing
 }

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/posternhq/postern/internal/clock"
 	"github.com/posternhq/postern/internal/liveness"
 )
@@ -37,17 +39,41 @@ func (p *peerTiming) clockOffset(now time.Time) time.Duration {
 	return p.clockReading.Add(time.Since(p.readAt)).Sub(now)
 }
 
+// distance returns the current round trip. It ignores a single late response, as after a pause.
+func (p *peerTiming) distance() time.Duration { return min(p.roundTrips[0], p.roundTrips[1]) }
+
 // longestRoundTrip considers the members that respond.
 func (t *linkTable) longestRoundTrip() (longest time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, link := range t.peers {
 		if !t.isUnanswered(link) {
-			// A single late response, as after a pause, says nothing about the distance.
-			longest = max(longest, min(link.timing.roundTrips[0], link.timing.roundTrips[1]))
+			longest = max(longest, link.timing.distance())
 		}
 	}
 	return longest
+}
+
+// contactRoundTrip returns liveness.ContactRoundTrip for the follower with the raft ID self. leader is a name.
+func (t *linkTable) contactRoundTrip(members memberList, self, leader string) time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var peers []liveness.Peer
+	voters, ownVotes := 0, 0
+	for _, s := range members {
+		link, isKnown := t.peers[string(s.ID)]
+		isVoter := s.Suffrage == raft.Voter
+		if isVoter {
+			voters++
+		}
+		if isVoter && string(s.ID) == self {
+			ownVotes = 1
+		}
+		if isKnown && !t.isUnanswered(link) {
+			peers = append(peers, liveness.Peer{RoundTrip: link.timing.distance(), IsVoter: isVoter, IsLeader: NameOf(s.ID) == leader})
+		}
+	}
+	return liveness.ContactRoundTrip(peers, voters/2+1-ownVotes)
 }
 
 // agreedTime corrects a current reading of this node's clock.
@@ -64,6 +90,17 @@ func (t *linkTable) agreedTime(own time.Time) time.Time {
 // Timing returns the figures from which the limits of calls between nodes are derived.
 func (n *Node) Timing() liveness.Timing {
 	return liveness.Timing{HeartbeatTimeout: n.cfg.HeartbeatTimeout, RoundTrip: n.links.longestRoundTrip()}
+}
+
+// ContactTiming is like Timing, for the limits after which this node sends its clients elsewhere. A slow member that no
+// majority needs must not extend them. A leader can allow for every member, because raft ends its term once it is cut off.
+func (n *Node) ContactTiming() liveness.Timing {
+	timing := n.Timing()
+	if !n.IsLeader() {
+		leader, _ := n.Leader()
+		timing.RoundTrip = n.links.contactRoundTrip(n.members(), n.RaftID(), leader)
+	}
+	return timing
 }
 
 // Now returns the time on which most nodes agree. Writes use this time, because a leader whose clock is ahead would delay

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 func TestAgreedTime(t *testing.T) {
@@ -35,5 +37,45 @@ func TestAgreedTime(t *testing.T) {
 				t.Errorf("%s: the agreed time is off by %v, want %v", test.name, got, test.want)
 			}
 		})
+	}
+}
+
+func TestContactRoundTrip(t *testing.T) {
+	const near, far, silent = time.Millisecond, time.Second, time.Duration(0)
+	for name, c := range map[string]struct {
+		// peers are n1, n2 and so on, as n0 sees them.
+		peers            []time.Duration
+		leader, nonvoter string
+		want             time.Duration
+	}{
+		"no majority needs the slow nodes": {[]time.Duration{far, near, far, near}, "n2", "", near},
+		"the majority needs a slow node":   {[]time.Duration{far, near, far, far}, "n2", "", far},
+		"the slow node leads":              {[]time.Duration{far, near}, "n1", "", far},
+		"the near node has failed":         {[]time.Duration{far, silent}, "", "", far},
+		"no majority responds":             {[]time.Duration{far, silent, silent, silent}, "n2", "", 0},
+		"the near node has no vote":        {[]time.Duration{far, far, near}, "", "n3", far},
+		"this node has no vote":            {[]time.Duration{far, far, near}, "n3", "n0", far},
+		"a single node":                    {nil, "", "", 0},
+	} {
+		table := newLinkTable(time.Second)
+		members := memberList{{ID: "n0"}}
+		for i, roundTrip := range c.peers {
+			id := fmt.Sprint("n", i+1)
+			members = append(members, raft.Server{ID: raft.ServerID(id)})
+			table.update(id, func(link *peerLink) {
+				link.timing.roundTrips = [4]time.Duration{roundTrip, roundTrip}
+				if roundTrip == silent {
+					link.unansweredSince = time.Now().Add(-time.Minute)
+				}
+			})
+		}
+		for i := range members {
+			if string(members[i].ID) == c.nonvoter {
+				members[i].Suffrage = raft.Nonvoter
+			}
+		}
+		if got := table.contactRoundTrip(members, "n0", c.leader); got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
 	}
 }

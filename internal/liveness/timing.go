@@ -6,7 +6,11 @@ package liveness
 
 import (
 	"cmp"
+	"context"
+	"slices"
 	"time"
+
+	"github.com/posternhq/postern/internal/sched"
 )
 
 // DefaultHeartbeatTimeout is the default of the nodes' --heartbeat.
@@ -15,7 +19,7 @@ const DefaultHeartbeatTimeout = time.Second
 // Timing describes a cluster. The zero value stands for the default heartbeat timeout and a local network.
 type Timing struct {
 	HeartbeatTimeout time.Duration
-	// RoundTrip is the longest round trip to a node that responds.
+	// RoundTrip is the longest round trip to a node that responds and that the caller depends on.
 	RoundTrip time.Duration
 }
 
@@ -81,3 +85,53 @@ func (s Source) Current() Timing {
 
 // Duration returns the current length of a limit.
 func (s Source) Duration(l Limit) time.Duration { return s.Current().Duration(l) }
+
+// recheckInterval is how often WithLimit computes a limit again.
+const recheckInterval = 100 * time.Millisecond
+
+// WithLimit returns a context that ends after a limit, which follows the Source during the wait. A failure can change
+// which nodes the caller depends on.
+func (s Source) WithLimit(ctx context.Context, on sched.Scheduler, l Limit) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	began := on.Now()
+	var check func()
+	check = func() {
+		left := s.Duration(l) - on.Now().Sub(began)
+		if left <= 0 {
+			cancel(context.DeadlineExceeded)
+		} else if ctx.Err() == nil {
+			on.After(min(left, recheckInterval), check)
+		}
+	}
+	local := Timing{HeartbeatTimeout: s.Current().HeartbeatTimeout}
+	stop := on.After(local.Duration(l), check)
+	return ctx, func() {
+		stop()
+		cancel(nil)
+	}
+}
+
+// Peer is another node that responds.
+type Peer struct {
+	RoundTrip         time.Duration
+	IsVoter, IsLeader bool
+}
+
+// ContactRoundTrip returns the round trip on which a follower's contact with a leader depends: that to the leader, or to the
+// nearest voters that complete a majority. votesNeeded excludes the follower's own vote.
+func ContactRoundTrip(peers []Peer, votesNeeded int) (longest time.Duration) {
+	var voters []time.Duration
+	for _, p := range peers {
+		if p.IsLeader {
+			longest = p.RoundTrip
+		}
+		if p.IsVoter {
+			voters = append(voters, p.RoundTrip)
+		}
+	}
+	if votesNeeded < 1 || votesNeeded > len(voters) {
+		return longest
+	}
+	slices.Sort(voters)
+	return max(longest, voters[votesNeeded-1])
+}
