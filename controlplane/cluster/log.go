@@ -9,7 +9,7 @@ import (
 )
 
 // maxAppendEntries is the number of entries that raft reads for one message to a follower. The transport adds or
-// removes entries until the message has maxAppendBytes, so reading more large entries would be wasted.
+// removes entries until the message reaches its messageLimit, so reading more large entries would be wasted.
 const maxAppendEntries = 16
 
 // entryOverhead is added to the size of each log entry when the log is measured in bytes, so that a large

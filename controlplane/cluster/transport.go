@@ -50,6 +50,7 @@ type transport struct {
 	down map[raft.ServerID]chan struct{}
 	// entriesFailed is true for the peers that did not respond to the last request with entries.
 	entriesFailed map[raft.ServerID]bool
+	limits        map[raft.ServerID]messageLimit
 }
 
 // contact records the latest AppendEntries request that a peer accepted from this node as leader.
@@ -82,6 +83,7 @@ func newTransport(
 		contacts:         make(map[raft.ServerID]contact),
 		down:             make(map[raft.ServerID]chan struct{}),
 		entriesFailed:    make(map[raft.ServerID]bool),
+		limits:           make(map[raft.ServerID]messageLimit),
 	}
 }
 
@@ -103,22 +105,16 @@ func (t *transport) DecodePeer(encoded []byte) raft.ServerAddress {
 	return raft.ServerAddress(address)
 }
 
-// maxAppendBytes limits the total size of the entries in one message, unless a single entry is larger.
-// Heartbeats share the link, so a message must not occupy even a slow link for long.
-const maxAppendBytes = 1 << 20
-
 // addFollowingEntries fills a request that raft has ended at maxAppendEntries. Only one request is in flight, so a distant
 // follower would otherwise receive just that many entries for each round trip.
-func (t *transport) addFollowingEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest) {
+func (t *transport) addFollowingEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, limit int) {
 	if t.log == nil || len(req.Entries) < maxAppendEntries {
 		return
 	}
-	entries, size := req.Entries, 0
-	for _, entry := range entries {
-		size += entryBytes(entry)
-	}
+	entries := req.Entries
+	size := entriesBytes(entries)
 	last := t.lastIndex()
-	for next := entries[len(entries)-1].Index + 1; next <= last && size < maxAppendBytes; next++ {
+	for next := entries[len(entries)-1].Index + 1; next <= last && size < limit; next++ {
 		entry := &raft.Log{}
 		if t.log.GetLog(next, entry) != nil {
 			// Raft handles the error when it builds the next request.
@@ -133,12 +129,12 @@ func (t *transport) addFollowingEntries(id raft.ServerID, to raft.ServerAddress,
 	}
 }
 
-// limitEntriesSize removes the entries beyond maxAppendBytes. Raft looks at the request to see
+// limitEntriesSize removes the entries beyond a limit in bytes. Raft looks at the request to see
 // which entries were sent, and continues after them.
-func limitEntriesSize(req *raft.AppendEntriesRequest) {
+func limitEntriesSize(req *raft.AppendEntriesRequest, limit int) {
 	size := 0
 	for i, log := range req.Entries {
-		if size += entryBytes(log); i > 0 && size > maxAppendBytes {
+		if size += entryBytes(log); i > 0 && size > limit {
 			req.Entries = req.Entries[:i]
 			return
 		}
@@ -158,7 +154,7 @@ func limitCommitIndex(req *raft.AppendEntriesRequest) {
 	}
 }
 
-// AppendEntries sends a heartbeat or log entries to a peer. If the entries exceed maxAppendBytes, it sends
+// AppendEntries sends a heartbeat or log entries to a peer. If the entries exceed the peer's messageLimit, it sends
 // only the first ones.
 func (t *transport) AppendEntries(
 	id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
@@ -168,11 +164,12 @@ func (t *transport) AppendEntries(
 		if err := t.waitForPeerUp(id, to, req.Term); err != nil {
 			return err
 		}
-		t.addFollowingEntries(id, to, req)
+		limit := t.limitOf(id)
+		t.addFollowingEntries(id, to, req, limit)
 		if t.announcesRemoval(id, to, req) {
 			return errNotReplicating
 		}
-		limitEntriesSize(req)
+		limitEntriesSize(req, limit)
 		if t.holdBack != nil {
 			if err := t.holdBack(id, to, req); err != nil {
 				return err
@@ -194,6 +191,7 @@ func (t *transport) AppendEntries(
 	defer t.mu.Unlock()
 	if len(req.Entries) > 0 {
 		t.entriesFailed[id] = err != nil
+		t.limits[id] = t.limits[id].after(entriesBytes(req.Entries), time.Since(sent), t.timing.Current().RoundTrip, err)
 	}
 	switch up := t.down[id]; {
 	case err != nil && up == nil:
@@ -250,6 +248,12 @@ func (t *transport) waitForPeerUp(id raft.ServerID, at raft.ServerAddress, term 
 			}
 		}
 	}
+}
+
+func (t *transport) limitOf(id raft.ServerID) int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.limits[id].bytes()
 }
 
 func (t *transport) isDown(id raft.ServerID) bool {

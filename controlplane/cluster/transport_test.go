@@ -219,7 +219,7 @@ func TestShorten(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			req := &raft.AppendEntriesRequest{PrevLogEntry: 9, Entries: test.entries, LeaderCommitIndex: 99}
-			limitEntriesSize(req)
+			limitEntriesSize(req, maxAppendBytes)
 			limitCommitIndex(req)
 			if len(req.Entries) != test.sent || req.LeaderCommitIndex != test.committed {
 				t.Errorf("%d entries, commit index %d; want %d, %d", len(req.Entries), req.LeaderCommitIndex, test.sent, test.committed)
