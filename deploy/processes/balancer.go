@@ -10,14 +10,10 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/grpc"
-	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
-
 	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/sched"
 	"github.com/posternhq/postern/internal/vpc/relay"
-	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
 // apiBalancer is a TCP load balancer that gives clients a single API address. It passes each connection to a node
@@ -33,19 +29,13 @@ type apiBalancer struct {
 	timing liveness.Source
 	log    *slog.Logger
 
-	mu sync.Mutex
-	// failedChecks counts each node's consecutive failed health checks.
-	failedChecks map[*member]int
+	mu     sync.Mutex
+	health map[*member]nodeHealth
 	// conns contains the open client connections to each node.
 	conns map[*member]map[net.Conn]struct{}
 }
 
 const (
-	// healthInterval is the interval between health checks, which ask each node whether it has contact with
-	// the leader.
-	healthInterval = time.Second
-	// maxFailedChecks is the number of failed health checks after which a node's connections are closed.
-	maxFailedChecks = 2
 	// firstReadTimeout is how long a client may take to send its first bytes.
 	firstReadTimeout = 2 * time.Minute
 	// nodeConnectTimeout is how long a client's connection waits for a reachable node.
@@ -54,12 +44,12 @@ const (
 
 func newAPIBalancer(nodes func() []*member, proxy string, timing liveness.Source, log *slog.Logger) *apiBalancer {
 	return &apiBalancer{
-		nodes:        nodes,
-		proxy:        proxy,
-		log:          log,
-		failedChecks: map[*member]int{},
-		conns:        map[*member]map[net.Conn]struct{}{},
-		timing:       timing,
+		nodes:  nodes,
+		proxy:  proxy,
+		log:    log,
+		health: map[*member]nodeHealth{},
+		conns:  map[*member]map[net.Conn]struct{}{},
+		timing: timing,
 	}
 }
 
@@ -172,7 +162,7 @@ func (f *apiBalancer) isHealthy(n *member) bool {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.failedChecks[n] == 0
+	return f.health[n].failedChecks == 0
 }
 
 // trackConn registers a client's connection to a node, so that it can be closed if the node becomes unhealthy.
@@ -192,87 +182,4 @@ func (f *apiBalancer) trackConn(n *member, conn net.Conn) (done func()) {
 		defer f.mu.Unlock()
 		delete(f.conns[n], conn)
 	}
-}
-
-// watchHealth asks all nodes for their health until ctx ends.
-func (f *apiBalancer) watchHealth(ctx context.Context) {
-	tick := time.NewTicker(healthInterval)
-	defer tick.Stop()
-	known := map[*member]*grpc.ClientConn{}
-	for {
-		var asking sync.WaitGroup
-		for _, n := range f.nodes() {
-			conn := known[n]
-			if f.isHealthy(n) && conn != nil {
-				asking.Go(func() { f.recordHealth(n, f.hasLeaderContact(ctx, n, conn)) })
-				continue
-			}
-			if conn != nil {
-				// Replace the connection to an unhealthy node with a new one, because gRPC's reconnect
-				// backoff would delay noticing that the node is back.
-				_ = conn.Close()
-			}
-			conn, err := n.Conn()
-			if err != nil {
-				f.recordHealth(n, false)
-				continue
-			}
-			known[n] = conn
-			asking.Go(func() { f.recordHealth(n, f.hasLeaderContact(ctx, n, conn)) })
-		}
-		asking.Wait()
-		f.closeUnhealthyConns()
-		select {
-		case <-ctx.Done():
-			for _, conn := range known {
-				_ = conn.Close()
-			}
-			return
-		case <-tick.C:
-		}
-	}
-}
-
-func (f *apiBalancer) recordHealth(n *member, ok bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if ok {
-		f.failedChecks[n] = 0
-	} else {
-		f.failedChecks[n]++
-	}
-}
-
-// closeUnhealthyConns closes the connections to unhealthy nodes, provided that some other node is healthy. If no node is
-// healthy, it closes those to paused nodes, provided that some other node can still report its status.
-//
-// A node that is stopping fails its health checks while it finishes its requests, and closes its connections itself.
-func (f *apiBalancer) closeUnhealthyConns() {
-	lost := f.nodes()
-	if !slices.ContainsFunc(lost, isAwake) {
-		return
-	}
-	if !slices.ContainsFunc(lost, f.isHealthy) {
-		lost = slices.DeleteFunc(slices.Clone(lost), isAwake)
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, n := range lost {
-		if _, leaving := n.flags(); !leaving && f.failedChecks[n] >= maxFailedChecks {
-			for conn := range f.conns[n] {
-				_ = conn.Close()
-			}
-		}
-	}
-}
-
-// hasLeaderContact asks a node whether it has contact with the leader.
-func (f *apiBalancer) hasLeaderContact(ctx context.Context, n *member, conn *grpc.ClientConn) bool {
-	if !isAwake(n) {
-		return false
-	}
-	ctx, cancel := context.WithTimeout(ctx, f.timing.Duration(liveness.QuickRead))
-	defer cancel()
-	answer, err := healthv1.NewHealthClient(conn).Check(ctx, &healthv1.HealthCheckRequest{Service: adminv1.Admin_ServiceDesc.ServiceName})
-	return err == nil && answer.GetStatus() == healthv1.HealthCheckResponse_SERVING
 }

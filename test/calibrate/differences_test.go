@@ -13,7 +13,6 @@ const (
 	strayDelay     = "the client met a brief delay long after the last affected request, which the lab ignores"
 	errorHasTime   = "the lab gives the time of the user's error responses"
 	curlPauses     = "curl pauses for a second after a refused connection"
-	resumedLeader  = "the writes that waited at the paused leader fail in some real runs, but in no simulation"
 	burstAtEnd     = "on a slow machine, the handshakes that waited for the fault's end delay each other"
 	clientPolls    = "the client's polling for each new name occupies a slow machine"
 	lastByChance   = "chance decides which request is the last to be affected"
@@ -28,7 +27,6 @@ var knownDifferences = map[row]string{
 	{"links clients edges cut", "errors: edges"}:                curlPauses,
 	{"zone us-west-2b slow 500ms", "recovery: edges"}:           lastByChance,
 	{"links clients edges loss 15%", "recovery: edges"}:         lastByChance,
-	{"process leader pause", "errors: writes"}:                  resumedLeader,
 	{"process edges pause", "errors: edges"}:                    burstAtEnd,
 	{"process edges pause", "latency: edges max"}:               burstAtEnd,
 	{"dns ns1 lag 2s", "latency: edges p50"}:                    clientPolls,
