@@ -23,7 +23,7 @@ const aheadGracePeriod = time.Second
 
 // GetCluster implements EdgeSync.
 func (p *Publisher) GetCluster(context.Context, *syncv1.GetClusterRequest) (*syncv1.GetClusterResponse, error) {
-	return &syncv1.GetClusterResponse{Cluster: p.cfg.Cluster()}, nil
+	return &syncv1.GetClusterResponse{Cluster: p.cfg.Cluster(), Index: p.cfg.Store.View().Index()}, nil
 }
 
 // offerCluster sends this node's identity to a client that reads identities, and returns the offer. It returns nil if

@@ -174,6 +174,9 @@ type Client struct {
 	outdatedSince atomic.Uint64
 	// unconfirmedSince is the first version after the restored cache, or 0 once a leader has confirmed the client's version.
 	unconfirmedSince atomic.Uint64
+	newest           newestServer
+	// startsWithoutLeader is true if no node had contact with a leader at the start. Only Run's goroutine uses it.
+	startsWithoutLeader bool
 	// started is closed when Config.Start has returned.
 	started   chan struct{}
 	startOnce sync.Once

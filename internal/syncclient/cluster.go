@@ -200,5 +200,9 @@ func (c *Client) CheckServer(ctx context.Context, server string, conn grpc.Clien
 	if response.GetCluster().GetId() == "" {
 		return c.checkAnonymous(0)
 	}
-	return c.checkOffer(&syncv1.ClusterOffer{Cluster: response.GetCluster()})
+	if err := c.checkOffer(&syncv1.ClusterOffer{Cluster: response.GetCluster()}); err != nil {
+		return err
+	}
+	c.newest.note(server, response.GetIndex())
+	return nil
 }

@@ -250,6 +250,10 @@ func (s *stream) receive(ctx context.Context, silence *netx.Silence) (spoke bool
 			}
 			return false, fmt.Errorf("%w: %s", errRefused, m.Refused.GetReason())
 		}
+		if spoke && s.c.startsWithoutLeader {
+			// A node sends its newer version before anything else.
+			s.c.start()
+		}
 		if s.c.mends() {
 			return spoke, errResubscribe
 		}

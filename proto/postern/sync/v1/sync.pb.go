@@ -15,13 +15,15 @@
 package syncv1
 
 import (
-	v11 "github.com/posternhq/postern/proto/postern/dns/v1"
-	v1 "github.com/posternhq/postern/proto/postern/edge/v1"
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+
+	v11 "github.com/posternhq/postern/proto/postern/dns/v1"
+	v1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
 const (
@@ -502,8 +504,10 @@ func (*GetClusterRequest) Descriptor() ([]byte, []int) {
 }
 
 type GetClusterResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Cluster       *Cluster               `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Cluster *Cluster               `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// The newest version that the node has. Releases before 1.5.0 do not set it.
+	Index         uint64 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -543,6 +547,13 @@ func (x *GetClusterResponse) GetCluster() *Cluster {
 		return x.Cluster
 	}
 	return nil
+}
+
+func (x *GetClusterResponse) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
 }
 
 type PlaceInfo struct {
@@ -2620,9 +2631,10 @@ const file_postern_sync_v1_sync_proto_rawDesc = "" +
 	"\fClusterOffer\x122\n" +
 	"\acluster\x18\x01 \x01(\v2\x18.postern.sync.v1.ClusterR\acluster\x12!\n" +
 	"\flists_client\x18\x02 \x01(\bR\vlistsClient\"\x13\n" +
-	"\x11GetClusterRequest\"H\n" +
+	"\x11GetClusterRequest\"^\n" +
 	"\x12GetClusterResponse\x122\n" +
-	"\acluster\x18\x01 \x01(\v2\x18.postern.sync.v1.ClusterR\acluster\"\xb1\x02\n" +
+	"\acluster\x18\x01 \x01(\v2\x18.postern.sync.v1.ClusterR\acluster\x12\x14\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\"\xb1\x02\n" +
 	"\tPlaceInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x0e\n" +
