@@ -70,10 +70,15 @@ func resolveMethodAndClaimFiles(e *Edge, q *request, r *http.Request) verdict {
 		return v
 	}
 	q.files = fairshare.Files.Claim(q.api.ID)
-	if err := q.files.Take(socketsOf(q.method)); err != nil {
+	switch err := q.files.Take(socketsOf(q.method)); {
+	case err == nil:
+		return allowed
+	case r.ProtoMajor == 1:
 		return q.shedConnection(r, err)
+	default:
+		// An HTTP/2 connection would stay open for its other requests, and the client would open a second one.
+		return q.shed(err)
 	}
-	return allowed
 }
 
 // socketsOf returns how many sockets a request needs at a time, besides the client's.
