@@ -122,7 +122,12 @@ func (c *Client) hasContact(ctx context.Context, address string) bool {
 	if code := status.Code(err); code == codes.NotFound || code == codes.Unimplemented {
 		return true
 	}
-	return err == nil && answer.GetStatus() == healthv1.HealthCheckResponse_SERVING
+	if err != nil {
+		return false
+	}
+	// CheckServer has not asked for a version if the cluster has no ID.
+	c.newest.note(address, 0)
+	return answer.GetStatus() == healthv1.HealthCheckResponse_SERVING
 }
 
 // movedTo reports whether err ended the stream in order to switch servers, and returns the address of the new
