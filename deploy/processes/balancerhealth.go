@@ -18,6 +18,9 @@ const (
 	// healthInterval is the interval between health checks, which ask each node whether it has contact with
 	// the leader.
 	healthInterval = time.Second
+	// recheckInterval applies to a running node whose last check has failed. After an election, the clients of a former leader
+	// wait for one check of another node, and then for one of their own node.
+	recheckInterval = 250 * time.Millisecond
 	// maxFailedChecks is the number of failed health checks after which a node's connections may be closed.
 	maxFailedChecks = 2
 )
@@ -88,7 +91,11 @@ func (f *apiBalancer) watchNode(ctx context.Context, n *member) {
 			disconnect()
 			f.closeConnsIfLost(n)
 		}
-		sched.Sleep(ctx, healthInterval-time.Since(began))
+		interval := healthInterval
+		if !hasPassed && isAwake(n) {
+			interval = recheckInterval
+		}
+		sched.Sleep(ctx, interval-time.Since(began))
 	}
 }
 

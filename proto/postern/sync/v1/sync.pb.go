@@ -15,15 +15,13 @@
 package syncv1
 
 import (
+	v11 "github.com/posternhq/postern/proto/postern/dns/v1"
+	v1 "github.com/posternhq/postern/proto/postern/edge/v1"
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
-
-	v11 "github.com/posternhq/postern/proto/postern/dns/v1"
-	v1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
 const (
