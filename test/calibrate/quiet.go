@@ -63,9 +63,9 @@ func (c *QuietClient) revokedPath() string {
 	return "/restapis/" + id
 }
 
-// Write commits a change that adds about 3 KB to the log, so that a member which misses some seconds has a real backlog.
+// Write commits a change that adds about 2 KB to the log, so that a member which misses some seconds has a real backlog.
 func (c *QuietClient) Write() error {
-	_, err := c.control.post("apigateway", "/apikeys", fmt.Sprintf(`{"name": "quiet", "description": "%01000d"}`, 0))
+	_, err := c.control.post("apigateway", "/apikeys", fmt.Sprintf(`{"name": "quiet", "description": "%0500d"}`, 0))
 	return err
 }
 
