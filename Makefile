@@ -185,7 +185,7 @@ LAST_RELEASE = $(firstword $(shell tail -n 1 test/release/testdata/releases.txt)
 
 .PHONY: compare-faults
 compare-faults: ## Releases: pairs of faults on this checkout and on the last release, about 20 minutes; COMPARE="-pairs 4" draws fewer
-	cd test/calibrate && POSTERN_REQUIRE_ALL=1 $(GO) test -count=1 -timeout 3h -run TestCompareFaults -real -old $(LAST_RELEASE) $(COMPARE)
+	cd test/calibrate && $(GO) test -count=1 -timeout 3h -run TestCompareFaults -real -old $(LAST_RELEASE) $(COMPARE)
 
 # RELEASED holds the image and the chart of the latest recorded release.
 RELEASED = bin/released/$(LAST_RELEASE)

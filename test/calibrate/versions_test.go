@@ -165,7 +165,7 @@ func binaryOf(t *testing.T, variable, version string) (binary string) {
 	case filepath.IsAbs(version):
 		binary = version
 	default:
-		binary = release.Build(t, version, t.TempDir())
+		binary = release.Build(t, release.Checkout(t, version), t.TempDir())
 	}
 	t.Setenv(variable, binary)
 	return binary

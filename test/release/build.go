@@ -5,29 +5,25 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/posternhq/postern/test/optional"
 )
 
 // root is the repository's directory, as the packages in test see it.
 const root = "../.."
 
-// Build builds the binary of a commit in dir. It skips the test if the commit or its modules are unavailable.
-func Build(t *testing.T, commit, dir string) (binary string) {
+// Build builds the binary of a work tree in dir.
+func Build(t *testing.T, tree, dir string) (binary string) {
 	t.Helper()
 	binary = filepath.Join(dir, "postern-old")
-	run(t, checkout(t, commit), "go", "build", "-o", binary, "./cmd/postern")
+	run(t, tree, "go", "build", "-o", binary, "./cmd/postern")
 	return binary
 }
 
-// checkout returns a temporary work tree of a commit. It skips the test if the commit or its modules are unavailable.
-func checkout(t *testing.T, id string) string {
+// Checkout returns a temporary work tree of a commit.
+func Checkout(t *testing.T, id string) string {
 	t.Helper()
-	optional.Commit(t, root, id)
 	tree := filepath.Join(t.TempDir(), "tree")
 	run(t, root, "git", "worktree", "add", "--detach", tree, id)
 	t.Cleanup(func() { run(t, root, "git", "worktree", "remove", "--force", tree) })
-	optional.Modules(t, tree)
 	return tree
 }
 

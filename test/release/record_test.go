@@ -18,6 +18,7 @@ import (
 
 	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/test/clusters"
+	"github.com/posternhq/postern/test/optional"
 	"github.com/posternhq/postern/test/poll"
 	"github.com/posternhq/postern/test/tenant"
 )
@@ -217,6 +218,15 @@ func answers(ctx context.Context, t *testing.T, node *processes.Process, api str
 		return true
 	})
 	return all
+}
+
+// checkout is like Checkout, but skips the test if the commit or its modules are unavailable.
+func checkout(t *testing.T, id string) string {
+	t.Helper()
+	optional.Commit(t, root, id)
+	tree := Checkout(t, id)
+	optional.Modules(t, tree)
+	return tree
 }
 
 func write(t *testing.T, file string, data []byte) {

@@ -54,7 +54,7 @@ func buildRelease(t *testing.T, commit, dir string) string {
 	if isEarlier := commit != latest; isEarlier != *earlierReleases {
 		t.Skip("make test-slow builds the latest release, and make upgrades builds the earlier ones")
 	}
-	return Build(t, commit, dir)
+	return Build(t, checkout(t, commit), dir)
 }
 
 // TestUpgrade upgrades a cluster of an earlier version process by process while it is in use. After
