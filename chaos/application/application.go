@@ -16,7 +16,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os/exec"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,6 +27,7 @@ import (
 	"github.com/posternhq/postern/chaos/machine"
 	"github.com/posternhq/postern/chaos/reserves"
 	"github.com/posternhq/postern/chaos/runner"
+	"github.com/posternhq/postern/chaos/userprogram"
 	dnsclient "github.com/posternhq/postern/dnsprop/client"
 	"github.com/posternhq/postern/internal/evidence"
 	"github.com/posternhq/postern/internal/fault"
@@ -48,6 +48,8 @@ type Config struct {
 	AWS aws.Config
 	// Exec is the command `postern vpc exec`, with the flags that find the cluster.
 	Exec []string
+	// Enter places the client's command.
+	Enter userprogram.Enter
 	// Environment is the environment of the user's programs.
 	Environment []string
 	// Accept holds the names of the doubts that the user accepts.
@@ -55,8 +57,7 @@ type Config struct {
 	// Progress receives a clause that says what a measurement is waiting for.
 	Progress func(string)
 
-	// StartProgram and RunnablePerCPU let tests replace this machine's processes and load. Both may be nil.
-	StartProgram   func(context.Context, *exec.Cmd) (wait func() error, err error)
+	// RunnablePerCPU lets tests replace this machine's load. It may be nil.
 	RunnablePerCPU func() (threads float64, known bool)
 }
 
@@ -89,6 +90,8 @@ type session struct {
 	source string
 	// resolver looks names up without a client's cache.
 	resolver *vpcclient.Proxy
+	// program is nil for the built-in client.
+	program  *userprogram.Program
 	requests requestLog
 	machine  machine.Monitor
 	served   servedCounter
@@ -136,9 +139,6 @@ func (s *session) successor(stop context.CancelFunc) *session {
 
 // Open starts the client, and waits until the application is healthy. The caller must call Close.
 func Open(ctx context.Context, cfg Config) (*Application, error) {
-	if cfg.StartProgram == nil {
-		cfg.StartProgram = startProcess
-	}
 	a := &Application{cfg: cfg, opened: time.Now()}
 	if err := a.prepare(ctx); err != nil {
 		return nil, err
@@ -229,6 +229,10 @@ func (a *Application) prepare(ctx context.Context) (err error) {
 func (a *Application) Close() {
 	a.stop()
 	a.running.Wait()
+	if a.program != nil {
+		a.program.Close()
+		a.program = nil
+	}
 	a.activity.remove()
 }
 

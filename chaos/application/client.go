@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/chaos/history"
-	"github.com/posternhq/postern/chaos/pace"
 	"github.com/posternhq/postern/chaos/traffic"
+	"github.com/posternhq/postern/chaos/userprogram"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/requestclass"
@@ -26,26 +26,27 @@ import (
 // These constants limit the client's unfinished requests. Further requests are skipped. Each request that overlaps
 // another can start an instance of a function, and many starts at once slow the machine until every request times out.
 const (
-	maxInFlight              = 64
+	maxInFlight              = userprogram.MaxInFlight
 	maxInFlightWithFunctions = 8
 	maxInFlightWithoutFault  = 1
 )
 
-// maxProgramInterval limits the default interval of a program whose first run is slow.
-const maxProgramInterval = 2 * time.Second
-
 // startClient starts to send requests until ctx ends.
-func (a *Application) startClient(ctx context.Context) error {
+func (a *Application) startClient(ctx context.Context) (err error) {
 	c := a.client()
-	if c.Persistent {
-		return a.startPersistentCommand(ctx, c)
+	var send func(context.Context) error
+	if a.hasCommand() {
+		err = a.openProgram(ctx)
+		send = a.program.Run
+	} else {
+		send, err = a.newHTTPClient()
 	}
-	send := func(ctx context.Context) error { return a.runCommand(ctx, c) }
-	if !a.hasCommand() {
-		var err error
-		if send, err = a.newHTTPClient(); err != nil {
-			return err
-		}
+	if err != nil {
+		return err
+	}
+	if c.Persistent {
+		a.followProgram(ctx, c)
+		return nil
 	}
 	var inFlight atomic.Int32
 	a.inFlightLimit.Store(maxInFlightWithoutFault)
@@ -59,22 +60,10 @@ func (a *Application) startClient(ctx context.Context) error {
 		}
 		defer a.sending.Release(1)
 		finish := a.requests.begin()
-		ctx, cancel := context.WithTimeout(ctx, c.Timeout)
-		defer cancel()
-		err := send(ctx)
-		if err != nil && ctx.Err() != nil {
-			err = fmt.Errorf("no response within %v", c.Timeout)
-		}
-		finish(err)
+		finish(userprogram.SendWithin(ctx, c.Timeout, send))
 	}
-	// The first request runs alone, because a command may prepare something for its later runs.
-	began := time.Now()
-	call(0, began)
-	if a.hasCommand() && a.cfg.Client.Interval == 0 {
-		// A program that starts more often than it can finish would overload the machine, and fail for that reason.
-		a.cfg.Client.Interval = min(max(c.Interval, 2*time.Since(began).Round(50*time.Millisecond)), maxProgramInterval)
-	}
-	schedule := pace.Schedule{Every: a.client().Interval, InFlight: maxInFlight}
+	schedule := userprogram.Calibrate(a.cfg.Client, call)
+	a.cfg.Client.Interval = schedule.Every
 	a.running.Go(func() { schedule.Run(ctx, call) })
 	return nil
 }

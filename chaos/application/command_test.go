@@ -7,21 +7,35 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/userprogram"
 	"github.com/posternhq/postern/internal/evidence"
 	"github.com/posternhq/postern/internal/sched"
 	"github.com/posternhq/postern/internal/vpc/vpcclient"
 )
 
+// fakeHost calls a function instead of a program. The variable ACTIVITY names the log of its activity.
+type fakeHost struct {
+	place   userprogram.Place
+	program func(context.Context, *exec.Cmd) error
+}
+
+func (h fakeHost) Environment() []string { return []string{"ACTIVITY=" + h.place.ActivityLog} }
+func (fakeHost) Close()                  {}
+
+func (h fakeHost) Start(ctx context.Context, cmd *exec.Cmd) (func() error, error) {
+	return func() error { return h.program(ctx, cmd) }, nil
+}
+
 // useProgram replaces the built-in client with a function that acts as the user's command. The command names no URL.
 func useProgram(c *cluster, program func(context.Context, *exec.Cmd) error) {
 	c.Config.Client = experiment.Client{From: "shop", Command: []string{"client"}}
-	c.Config.StartProgram = func(ctx context.Context, cmd *exec.Cmd) (func() error, error) {
-		return func() error { return program(ctx, cmd) }, nil
+	c.Config.Enter = func(_ context.Context, place userprogram.Place) (userprogram.Host, error) {
+		return fakeHost{place, program}, nil
 	}
 }
 
@@ -43,7 +57,7 @@ type persistentProgram struct{ resolvesOnce, exitsOnFailure bool }
 
 func (p persistentProgram) plant(c *cluster) {
 	useProgram(c, func(ctx context.Context, cmd *exec.Cmd) error {
-		file, err := os.OpenFile(cmd.Args[slices.Index(cmd.Args, "--activity-log")+1], os.O_WRONLY|os.O_APPEND, 0)
+		file, err := os.OpenFile(strings.TrimPrefix(cmd.Env[0], "ACTIVITY="), os.O_WRONLY|os.O_APPEND, 0)
 		if err != nil {
 			return err
 		}

@@ -195,14 +195,6 @@ func TestSuccessesBehindAHangingRequestDoNotCount(t *testing.T) {
 	}
 }
 
-func TestResultOfLine(t *testing.T) {
-	for line, want := range map[string]bool{"ok": true, "OK 3ms\r": true, "204": true, "503": false, "2026-01-01 error": false, "": false} {
-		if err := resultOfLine(line); (err == nil) != want {
-			t.Errorf("the line %q gives %v, want success: %t", line, err, want)
-		}
-	}
-}
-
 // The path is broken for longer than the bound, and none of the client's few requests fails.
 func TestOutageBetweenRequestsIsNoPass(t *testing.T) {
 	for pause, want := range map[int]evidence.Status{0: evidence.Observed, 3: evidence.Missing} {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/posternhq/postern/internal/file/document"
@@ -51,6 +52,25 @@ func (c Client) WithDefaults() Client {
 	c.Interval = cmp.Or(c.Interval, 100*time.Millisecond)
 	c.Timeout = cmp.Or(c.Timeout, 2*time.Second)
 	return c
+}
+
+// NoCache is the Cache of a client that has no simulated DNS cache.
+const NoCache = "none"
+
+// urlReference stands for the client's URL in its command.
+const urlReference = "{{url}}"
+
+// WithURLInCommand returns the client with its URL, if it has one, in place of {{url}}.
+func (c Client) WithURLInCommand() Client {
+	c.Command = replaceInAll(c.Command, strings.NewReplacer(urlReference, cmp.Or(c.URL, urlReference)))
+	return c
+}
+
+func replaceInAll(texts []string, r *strings.Replacer) (replaced []string) {
+	for _, text := range texts {
+		replaced = append(replaced, r.Replace(text))
+	}
+	return replaced
 }
 
 // Problem says why the client's settings contradict each other, or returns an empty string.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/internal/childprocess"
 )
 
 // maxOutput is how much a program may print into the journal.
@@ -97,7 +98,7 @@ func (r *execution) buildCommand(ctx context.Context, p *experiment.Process) (*e
 	cmd.Env = r.cfg.Environment
 	// Child processes may keep the program's output open.
 	cmd.WaitDelay = time.Second
-	useOwnProcessGroup(cmd)
+	childprocess.UseOwnProcessGroup(cmd)
 	return cmd, nil
 }
 

@@ -2,7 +2,6 @@ package runner
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -38,9 +37,7 @@ type program struct {
 	exitedAt time.Time
 	out      *Run
 	output   [2]*limitedBuffer
-	// marker is an entry of the program's environment, by which its descendants are found. Wrappers such as timeout and
-	// setsid take their children out of the program's process group.
-	marker string
+	family   *childprocess.Family
 }
 
 // startPrograms starts the programs of the experiment. The function end stops them, and writes their output
@@ -71,11 +68,9 @@ func (p *program) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	p.marker = "POSTERN_EXPERIMENT_PROGRAM=" + rand.Text()
-	cmd.Env = append(cmd.Environ(), p.marker)
 	p.output = [2]*limitedBuffer{{}, {}}
 	cmd.Stdout, cmd.Stderr = p.output[0], p.output[1]
-	terminateWithParent(cmd)
+	p.family = childprocess.NewFamily(cmd)
 	now := p.execution.cfg.Sched.Now()
 	if err := childprocess.Start(cmd); err != nil {
 		return err
@@ -97,14 +92,6 @@ func (p *program) start(ctx context.Context) error {
 	return nil
 }
 
-// StartChild starts a command that ends with this process. When the command is canceled, its children are killed too.
-func StartChild(cmd *exec.Cmd) error {
-	cmd.WaitDelay = time.Second
-	useOwnProcessGroup(cmd)
-	terminateWithParent(cmd)
-	return childprocess.Start(cmd)
-}
-
 func (p *program) hasExited() bool {
 	select {
 	case <-p.done:
@@ -123,8 +110,8 @@ func (p *program) stop(gently bool) {
 	crashed, asked := gently && p.hasExited(), false
 	if gently && !crashed {
 		// A paused program cannot handle the request to exit.
-		_ = p.signal("resume")
-		if asked = p.signal("end") == nil; asked {
+		_ = p.family.Signal(childprocess.Resume)
+		if asked = p.family.Signal(childprocess.End) == nil; asked {
 			select {
 			case <-p.done:
 			case <-time.After(stopTimeout):
@@ -132,7 +119,7 @@ func (p *program) stop(gently bool) {
 		}
 	}
 	// Also kill any remaining children.
-	_ = p.signal("kill")
+	_ = p.family.Signal(childprocess.Kill)
 	<-p.done
 	out := p.out
 	state := p.cmd.ProcessState
@@ -175,7 +162,7 @@ func (p *program) applyOperation(ctx context.Context, operation string) error {
 	switch operation {
 	case "start", "restart":
 		if running && operation == "start" {
-			return p.signal("resume")
+			return p.family.Signal(childprocess.Resume)
 		}
 		p.stop(true)
 		return p.start(ctx)
@@ -189,7 +176,7 @@ func (p *program) applyOperation(ctx context.Context, operation string) error {
 	if !running {
 		return errProgramExited
 	}
-	return p.signal(operation)
+	return p.family.Signal(childprocess.Signal(operation))
 }
 
 // waitForPrograms gives the experiment's background programs time to start. It polls the hypothesis until it holds, a

@@ -15,13 +15,14 @@ import (
 	"github.com/posternhq/postern/chaos/application"
 	"github.com/posternhq/postern/chaos/lab"
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/cmd/postern/vpc"
 	"github.com/posternhq/postern/deploy/processes"
 )
 
 // openApplication completes cfg with the means to reach a running cluster, and starts its client there. If dir is not
 // empty, it names the cluster instead of api.
 func openApplication(
-	ctx context.Context, api cli.Client, dir string, cfg application.Config,
+	ctx context.Context, g *cli.Globals, api cli.Client, dir string, cfg application.Config,
 ) (app *application.Application, end func(), err error) {
 	client := cfg.Client
 	if api, err = clientOf(api, dir); err != nil {
@@ -36,6 +37,7 @@ func openApplication(
 	if err != nil {
 		return nil, nil, fmt.Errorf("find the postern binary: %w", err)
 	}
+	cfg.Enter = vpc.Entrance(g, api)
 	cfg.Connect = api.Connect
 	if cfg.CA, err = api.FetchCA(ctx); err != nil {
 		return nil, nil, err
@@ -101,7 +103,7 @@ func (c *runCmd) runOnApplication(ctx context.Context, g *cli.Globals, name stri
 	}
 	shown := newLive(g)
 	defer shown.end()
-	app, end, err := openApplication(ctx, c.Client, c.Dir, application.Config{
+	app, end, err := openApplication(ctx, g, c.Client, c.Dir, application.Config{
 		Client:   *cfg.Experiment.Client,
 		Accept:   c.Accept,
 		Progress: shown.status,

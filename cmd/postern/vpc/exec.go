@@ -1,29 +1,18 @@
 package vpc
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"net/netip"
 	"os"
 	"os/exec"
 	"os/signal"
 	"runtime"
 	"strings"
 
-	"golang.org/x/sync/errgroup"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/dnsprop/client"
-	"github.com/posternhq/postern/internal/netx"
-	"github.com/posternhq/postern/internal/vpc/flow"
 	"github.com/posternhq/postern/internal/vpc/intercept"
-	"github.com/posternhq/postern/internal/vpc/vpcclient"
-	"github.com/posternhq/postern/internal/vpc/vpcserver"
 )
 
 type execCmd struct {
@@ -114,137 +103,35 @@ func (c *execCmd) Run(ctx context.Context, g *cli.Globals) error {
 		g.Complain(fmt.Errorf("run %s: %w", command[0], err))
 		return startFailure(err)
 	}
-	admin, closeConn, err := c.Admin()
+	h, err := c.enter(ctx, g, os.Environ())
 	if err != nil {
 		return err
 	}
-	defer closeConn()
-	// Send the requests to the cluster concurrently, because the program waits for them.
-	var trust *vpcclient.Trust
-	var cache *vpcclient.Cache
-	var preparing errgroup.Group
-	// Copy the context, because ctx is reassigned below.
-	asking := ctx
-	preparing.Go(func() (err error) {
-		trust, err = c.trust(asking)
-		return err
-	})
-	preparing.Go(func() (err error) {
-		cache, err = clientCache(asking, admin, c.ClientCache)
-		return err
-	})
-	defer func() {
-		_ = preparing.Wait()
-		if trust != nil {
-			_ = trust.Remove()
-		}
-	}()
-	ctx = cli.AsCaller(ctx, c.Account, string(c.Region))
-	// Register the program as a client in the VPC before it starts, and wait until the edges know the
-	// client. The edges need its security groups to admit its first connection.
-	placer := &vpcclient.Placer{
-		Admin: admin, DNSPort: c.DNSPort, EdgePort: c.EdgePort,
-		Elsewhere: func(w vpcclient.Where) netx.Network { return vpcclient.Through(c.Connect, w) },
-	}
-	where := vpcclient.Where{VPC: c.VPC, Subnet: c.Subnet, SecurityGroups: c.SecurityGroup, Routes: c.Route}
-	place, err := placer.Place(ctx, where)
-	if status.Code(err) == codes.Unavailable && (len(c.SecurityGroup) > 0 || c.VPC == "onprem") {
-		cli.Fprintln(g.Stderr, "postern: the first use of an onprem client or of a set of security groups needs a leader. "+
-			"A VPC without --security-group needs none.")
-	}
-	if err != nil {
-		return err
-	}
-	if place.Real && place.VPC == "" {
-		cli.Fprintln(g.Stderr, "postern: with --addresses as-is, the program keeps this machine's address, even if that lies in a VPC.")
-	}
-	for _, warning := range place.PortWarnings() {
-		cli.Fprintln(g.Stderr, "postern: warning: "+warning)
-	}
-	// Replace the name of the instance or VPC by its id.
-	where.VPC = cmp.Or(place.Instance, place.VPC, where.VPC)
-	environment := os.Environ()
-	if place.Instance != "" {
-		if environment, err = c.instanceEnvironment(ctx, g, admin, place.Instance); err != nil {
-			return err
-		}
-	}
-	// Keep serving after a signal, because the program may receive requests while it shuts down.
-	stopServing, err := c.serve(context.WithoutCancel(ctx), g, placer, where, place)
-	if err != nil {
-		return err
-	}
-	defer stopServing()
-	if placer.Local.IsValid() && placer.Local != place.LocalAddr {
-		// A server has an address of its own, from which its first calls must come too.
-		if place, err = placer.Place(ctx, where); err != nil {
-			return err
-		}
-	}
-	if warning := outageWarning(ctx, admin, place); warning != "" {
-		cli.Fprintln(g.Stderr, "postern: warning: "+warning)
-	}
-	if err := preparing.Wait(); err != nil {
-		return err
-	}
-
-	config := vpcclient.Config{
-		Network:  netx.Host(),
-		Addr:     "127.0.0.1:0",
-		Resolve:  placer.Place,
-		Default:  where.String(),
-		Cache:    cache,
-		Logger:   g.Logger(slog.LevelWarn),
-		Failed:   g.Complain,
-		Flows:    flow.NewReporter(admin),
-		IsExempt: vpcserver.Exemptions(c.API),
-		IsAPI:    func(to netip.AddrPort) bool { return vpcserver.IsAPI(c.API, to) },
-	}
-	if c.ActivityLog != "" {
-		file, err := os.OpenFile(c.ActivityLog, os.O_WRONLY|os.O_APPEND, 0)
-		if err != nil {
-			return err
-		}
-		defer file.Close()
-		config.ActivityLog = file
-	}
-	proxy, err := vpcclient.New(config)
-	if err != nil {
-		return err
-	}
-	proxy.Remember(where, place)
-	address, err := proxy.Listen(ctx)
-	if err != nil {
-		return err
-	}
+	defer h.Close()
 	// From here on, signals are forwarded to the program instead of ending this command.
 	signals := cli.CatchSignals()
 	defer signal.Stop(signals)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
-	defer stop()
-	ended := make(chan error, 1)
-	go func() { ended <- proxy.Run(ctx) }()
-	defer config.Flows.Start(ctx)()
-
-	p := &program{run: exec.Command(command[0], command[1:]...), environment: environment, trust: trust}
-	p.run.Stdin = os.Stdin
-	p.run.Stdout = g.Stdout
-	p.run.Stderr = g.Stderr
-	if err := c.start(g, p, proxy.Intercept(ctx, where), address); err != nil {
+	run := exec.Command(command[0], command[1:]...)
+	run.Env = h.Environment()
+	run.Stdin = os.Stdin
+	run.Stdout = g.Stdout
+	run.Stderr = g.Stderr
+	p, err := h.start(run)
+	if err != nil {
 		g.Complain(fmt.Errorf("run %s: %w", command[0], err))
 		return startFailure(err)
 	}
-	go cli.Forward(signals, p.run.Process)
-	err = p.wait(ctx)
-	stop()
-	if proxyErr := <-ended; proxyErr != nil && err == nil {
-		return proxyErr
+	if errors.Is(p.refused, intercept.ErrNested) {
+		cli.Fprintln(g.Stderr, "postern: this command runs under another vpc exec or a check, so the program gets a proxy. "+
+			"If the program ignores the proxy, it stays in the network of the outer command.")
 	}
+	go cli.Forward(signals, run.Process)
+	err = cli.ExitOf(run, p.wait())
 	if code, failed := errors.AsType[cli.ExitCode](err); failed && p.calls == nil {
-		if line := bypassed(runtime.GOOS, c.VPC, command[0], int(code), proxy.Used(), p.refused); line != "" {
+		if line := bypassed(runtime.GOOS, c.VPC, command[0], int(code), h.proxy.Used(), p.refused); line != "" {
 			g.Complain(errors.New(line))
 		}
 	}
@@ -256,30 +143,4 @@ func (c *execCmd) Run(ctx context.Context, g *cli.Globals) error {
 func (c *execCmd) lacksVPC() bool {
 	_, err := exec.LookPath(c.VPC)
 	return err == nil && c.Command[0] != "--"
-}
-
-// start starts the program. Its connections are intercepted if the kernel allows it;
-// otherwise it gets a proxy.
-func (c *execCmd) start(g *cli.Globals, p *program, connections intercept.Config, proxy string) error {
-	if !c.Proxy {
-		err := p.start(connections)
-		if _, refused := errors.AsType[*intercept.Unavailable](err); !refused || c.Intercept || c.Netns {
-			return err
-		}
-		if errors.Is(err, intercept.ErrNested) {
-			cli.Fprintln(g.Stderr, "postern: this command runs under another vpc exec or a check, so the program gets a proxy. "+
-				"If the program ignores the proxy, it stays in the network of the outer command.")
-		}
-		p.refused = err
-	}
-	return p.startWithProxy(proxy)
-}
-
-// trust prepares the program to trust the cluster's CA.
-func (c *execCmd) trust(ctx context.Context) (*vpcclient.Trust, error) {
-	ca, err := c.FetchCA(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return vpcclient.NewTrust(ca, os.Environ())
 }

@@ -19,17 +19,18 @@ var identityVariables = []string{
 	"AWS_DEFAULT_REGION", "AWS_EC2_METADATA_", "AWS_ENDPOINT_URL=",
 }
 
-// instanceEnvironment returns the environment of a program that runs at an EC2 instance. The program gets the
-// credentials of the instance's role instead of the user's, and none if the instance has no role.
-func (c *execCmd) instanceEnvironment(ctx context.Context, g *cli.Globals, admin adminv1.AdminClient, instance string) ([]string, error) {
-	session, err := admin.CreateInstanceSession(ctx, &adminv1.CreateInstanceSessionRequest{InstanceId: instance})
+// assumeInstanceRole gives the programs at an EC2 instance the credentials of the instance's role instead of the user's, and
+// none if the instance has no role.
+func (h *host) assumeInstanceRole(ctx context.Context, g *cli.Globals, admin adminv1.AdminClient) error {
+	session, err := admin.CreateInstanceSession(ctx, &adminv1.CreateInstanceSessionRequest{InstanceId: h.place.Instance})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if reason := session.GetRoleError(); reason != "" {
 		g.Complain(fmt.Errorf("the program gets no AWS credentials, because %s", reason))
 	}
-	return withSession(os.Environ(), session, c.API[0]), nil
+	h.environment = withSession(h.environment, session, h.flags.API[0])
+	return nil
 }
 
 // withSession replaces the AWS identity in an environment by the session of an instance. It also points AWS's tools

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/internal/childprocess"
 	"github.com/posternhq/postern/internal/vpc/intercept"
 	"github.com/posternhq/postern/internal/vpc/vpcclient"
 )
@@ -16,8 +17,6 @@ import (
 // program is the user's child process that `vpc exec` runs inside a VPC.
 type program struct {
 	run *exec.Cmd
-	// environment holds the variables that the program gets, in addition to those for the CA and the proxy.
-	environment []string
 	// trust has the files and variables that make the program trust the cluster's CA.
 	trust *vpcclient.Trust
 	// calls handles the program's intercepted system calls. It is nil if the program uses a proxy.
@@ -30,7 +29,7 @@ type program struct {
 // the error is an intercept.Unavailable.
 func (p *program) start(connections intercept.Config) (err error) {
 	p.calls, err = intercept.Start(connections, func() error {
-		p.run.Env = append(p.trust.Environment(p.environment, ""), vpcclient.ResolverVariable(p.environment))
+		p.run.Env = append(p.trust.Environment(p.run.Env, ""), vpcclient.ResolverVariable(p.run.Env))
 		return p.run.Start()
 	})
 	return err
@@ -38,13 +37,13 @@ func (p *program) start(connections intercept.Config) (err error) {
 
 // startWithProxy starts the program with environment variables that point it to the proxy at address.
 func (p *program) startWithProxy(address string) error {
-	p.run.Env = p.trust.Environment(p.environment, address)
-	return p.run.Start()
+	p.run.Env = p.trust.Environment(p.run.Env, address)
+	return childprocess.Start(p.run)
 }
 
-// wait serves the program's connections until it ends, and returns its exit code.
-func (p *program) wait(ctx context.Context) error {
-	ctx, stop := context.WithCancel(ctx)
+// wait serves the program's connections until it ends, and returns the result of exec.Cmd.Wait.
+func (p *program) wait() error {
+	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
 	served := make(chan error, 1)
 	go func() {
@@ -64,7 +63,7 @@ func (p *program) wait(ctx context.Context) error {
 			return err
 		}
 	}
-	return cli.ExitOf(p.run, err)
+	return err
 }
 
 // startFailure returns the exit code that shells use for the given error from starting a program.

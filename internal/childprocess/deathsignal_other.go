@@ -1,6 +1,6 @@
 //go:build !linux
 
-package runner
+package childprocess
 
 import "os/exec"
 

@@ -1,4 +1,4 @@
-package runner
+package childprocess
 
 import (
 	"bufio"
@@ -9,11 +9,11 @@ import (
 )
 
 func TestKillReachesOtherProcessGroups(t *testing.T) {
-	p := &program{marker: "POSTERN_EXPERIMENT_PROGRAM=" + t.TempDir()}
+	p := &Family{marker: "POSTERN_EXPERIMENT_PROGRAM=" + t.TempDir()}
 	start := func() (*exec.Cmd, io.Reader) {
 		cmd := exec.CommandContext(t.Context(), "sh", "-c", "echo started; read line")
 		cmd.Env = append(cmd.Environ(), p.marker)
-		useOwnProcessGroup(cmd)
+		UseOwnProcessGroup(cmd)
 		output, _ := cmd.StdoutPipe()
 		if _, err := cmd.StdinPipe(); err != nil {
 			t.Fatal(err)
@@ -28,7 +28,7 @@ func TestKillReachesOtherProcessGroups(t *testing.T) {
 	if _, err := bufio.NewReader(output).ReadString('\n'); err != nil {
 		t.Fatal(err)
 	}
-	if err := p.signal("kill"); err != nil {
+	if err := p.Signal(Kill); err != nil {
 		t.Fatal(err)
 	}
 	for _, cmd := range []*exec.Cmd{p.cmd, escaped} {

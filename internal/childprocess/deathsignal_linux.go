@@ -1,4 +1,4 @@
-package runner
+package childprocess
 
 import (
 	"os/exec"
