@@ -14,7 +14,7 @@ import (
 	"github.com/posternhq/postern/internal/fault"
 )
 
-// RunOnApplication is like Run for an experiment that has a client. It tests the user's application and not the cluster,
+// RunOnApplication is like Run for an experiment with the probe `recovery: client`. It tests the user's application and not the cluster,
 // so it sends no load of its own, and checks no guarantee.
 func RunOnApplication(ctx context.Context, app *application.Application, cfg Config) (*Result, error) {
 	var faults []fault.Fault

@@ -31,6 +31,7 @@ import (
 	"github.com/posternhq/postern/chaos/measure"
 	"github.com/posternhq/postern/chaos/report"
 	"github.com/posternhq/postern/chaos/runner"
+	"github.com/posternhq/postern/chaos/userprogram"
 	"github.com/posternhq/postern/chaos/usertraffic"
 	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/deploy/processes"
@@ -62,7 +63,9 @@ type Config struct {
 	// Binary is the path of the postern binary, which is used to run programs inside a VPC. If it is empty,
 	// the current executable is used.
 	Binary string
-	Watch  func(phase runner.Phase, r *runner.Run, ended bool)
+	// Enter places the program of the experiment's client.
+	Enter userprogram.Enter
+	Watch func(phase runner.Phase, r *runner.Run, ended bool)
 	// Begun, if set, is called once the results directory exists.
 	Begun func() error
 	// Judging, if set, is called when the history is complete. The linearizability check that follows can
@@ -127,11 +130,13 @@ type clusterUnderTest struct {
 	*Observer
 	users   *usertraffic.Watcher
 	network *networkWatch
+	// client is nil unless the experiment has a client, which then reports the user's requests in place of the edges.
+	client *ownClient
 }
 
 // CallStats implements runner.Observer.
 func (s clusterUnderTest) CallStats(of string, in calls.Window) calls.Stats {
-	if !calls.IsUserGroup(of) {
+	if !calls.IsUserGroup(of) || s.client != nil {
 		return s.Observer.CallStats(of, in)
 	}
 	s.users.RecordFinishedRequests(context.Background())
@@ -143,6 +148,9 @@ func (s clusterUnderTest) CallStats(of string, in calls.Window) calls.Stats {
 // experiment.
 func (s clusterUnderTest) startRecordingUserTraffic(ctx context.Context, e *experiment.Experiment) (stop func()) {
 	stopUsers := s.users.Start(ctx)
+	if s.client != nil {
+		return stopUsers
+	}
 	stopNetwork := s.network.start(ctx)
 	activities := slices.Concat(e.Method, e.Rollbacks)
 	if e.Hypothesis != nil {
@@ -206,18 +214,33 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	defer ask(nil)
 	stop := shown.start(ctx, ask)
 	defer stop()
-	users := usertraffic.NewWatcher(record, cluster.EdgeAdminAddresses)
-	journal, err := runOnProcesses(ctx, asked, cfg, clusterUnderTest{cluster, observer, users, network}, shown)
+	s := clusterUnderTest{Lab: cluster, Observer: observer, network: network}
+	edgeRecord := record
+	var atEdges usertraffic.Collector
+	if cfg.Experiment.Client != nil {
+		s.client = &ownClient{cfg: cfg, cluster: s, abort: ask}
+		edgeRecord = history.New(nil, time.Now, atEdges.Add)
+	}
+	s.users = usertraffic.NewWatcher(edgeRecord, cluster.EdgeAdminAddresses)
+	journal, err := runOnProcesses(ctx, asked, cfg, s, shown)
+	if mistake, ok := errors.AsType[*userprogram.Mistake](errors.Join(err, context.Cause(asked))); ok {
+		// Nothing was measured, and the next attempt may use the same directory.
+		stop()
+		return nil, errors.Join(mistake, record.Close(), os.RemoveAll(cfg.Out))
+	}
 	if err := errors.Join(err, record.Close()); err != nil {
 		return nil, err
 	}
 	if cfg.Judging != nil {
 		cfg.Judging()
 	}
-	traffic.AddUnfinished(users.Unfinished())
+	traffic.AddUnfinished(s.users.Unfinished())
 	traffic.ForgetFailures(shown.measures.Calls.BackendFailures())
 	cfg.Judged.Traffic = traffic.Coverage(record.Epoch())
 	cfg.Judged.Traffic.Stalls = network.stalls
+	if s.client != nil {
+		cfg.Judged.Program = &verdict.Program{Exit: s.client.exit, AtEdges: atEdges.Coverage(edgeRecord.Epoch())}
+	}
 	result := observer.Judge(cfg.Experiment, journal, cfg.Judged)
 	stop()
 	shown.sendFinalReport(ctx, result)
@@ -255,6 +278,9 @@ func runOnProcesses(ctx, asked context.Context, cfg Config, s clusterUnderTest, 
 		},
 		BeforeSteps: func(clients *load.Load) {
 			startOutageWatch, stopOutageWatch = watchOutages(cfg.Experiment, s.Lab, s.network.admin, clients)
+			if s.client != nil {
+				s.client.load = clients
+			}
 		},
 	}
 	if cfg.Replay {
@@ -266,24 +292,30 @@ func runOnProcesses(ctx, asked context.Context, cfg Config, s clusterUnderTest, 
 	}
 	if cfg.Rate > 0 {
 		go s.WatchCrashedNodes(following)
-		roots, err := s.RootCAs()
-		if err != nil {
-			return nil, err
-		}
-		sockets := &load.Sockets{Record: s.recorder, Members: s.Members, Roots: roots, Shared: !cfg.Replay}
-		defer sockets.Close()
-		session.Load = load.Config{
-			Members:   s.Members,
-			API:       s.APIAddress(),
-			Transport: sockets,
-			Mix:       load.DefaultMix,
-			Rate:      cfg.Rate,
-			Seed:      cfg.Seed,
-			Shared:    sockets.Shared,
-		}
-		if cfg.Judged.Drawn {
-			session.Load.Mix = load.HeavyMix
-		}
+	}
+	roots, err := s.RootCAs()
+	if err != nil {
+		return nil, err
+	}
+	sockets := &load.Sockets{Record: s.recorder, Members: s.Members, Roots: roots, Shared: !cfg.Replay}
+	defer sockets.Close()
+	session.Load = load.Config{
+		Members:   s.Members,
+		API:       s.APIAddress(),
+		Transport: sockets,
+		Mix:       load.DefaultMix,
+		Rate:      cfg.Rate,
+		Seed:      cfg.Seed,
+		Shared:    sockets.Shared,
+	}
+	if cfg.Judged.Drawn {
+		session.Load.Mix = load.HeavyMix
+	}
+	if s.client != nil {
+		session.Load.NeedsPrivateURL = cfg.Experiment.Client.NeedsURL()
+		s.client.loadConfig = session.Load
+		session.Steps.StartClient = s.client.start
+		session.Steps.Watch = s.client.watch
 	}
 	journal, err := session.Run(ctx, asked)
 	stop()

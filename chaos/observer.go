@@ -3,6 +3,7 @@ package chaos
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/posternhq/postern/chaos/calls"
@@ -51,7 +52,7 @@ func concernsGuarantees(l history.Line) bool {
 	if l.ViaService {
 		return l.Target == history.Edges && !l.FailedInDNS
 	}
-	return l.Kind != history.UserRequest && l.Kind != history.Unseen && l.Kind != history.PathChange
+	return !slices.Contains([]history.Kind{history.UserRequest, history.ClientEnd, history.Unseen, history.PathChange}, l.Kind)
 }
 
 // CallStats implements runner.Observer.

@@ -72,6 +72,15 @@ func (l labels) makePortable(c experiment.Client) experiment.Client {
 	return c
 }
 
+// ResolveNames replaces the names of resources in a client's settings with their values on a cluster.
+func ResolveNames(ctx context.Context, admin adminv1.AdminClient, c experiment.Client) (experiment.Client, error) {
+	l, err := readLabels(ctx, admin)
+	if err != nil {
+		return c, err
+	}
+	return l.resolve(c)
+}
+
 // resolve undoes makePortable for this cluster.
 func (l labels) resolve(c experiment.Client) (_ experiment.Client, err error) {
 	c = replaceInRequest(c, func(text string) string {

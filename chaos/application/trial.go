@@ -143,17 +143,14 @@ func (t *Trial) recordRequests() {
 	c := t.app.client()
 	for _, r := range t.app.requests.since(t.Start()) {
 		line := history.Line{
-			Kind:    history.UserRequest,
-			Client:  c.From,
-			Target:  "the client",
-			Call:    max(r.sent.Sub(t.Start()).Microseconds(), 0),
-			Return:  r.ended.Sub(t.Start()).Microseconds(),
-			Outcome: history.OK,
+			Kind:      history.UserRequest,
+			Client:    c.From,
+			Target:    history.AtClient,
+			Call:      max(r.sent.Sub(t.Start()).Microseconds(), 0),
+			Return:    r.ended.Sub(t.Start()).Microseconds(),
+			IsUntimed: c.Persistent,
 		}
-		if r.err != nil {
-			line.Outcome = history.Failed
-			line.Error = r.err.Error()
-		}
+		line.SetResult(r.err)
 		t.recorder.Add(line)
 	}
 }

@@ -21,6 +21,8 @@ const (
 // Stats summarizes the requests of a set of clients.
 type Stats struct {
 	Calls, Refused, Failed int
+	// Untimed counts the successes whose latency is unknown. Quantile is meaningless unless Untimed is 0.
+	Untimed int
 	// Waiting is the age of the oldest request that is still in flight. Such requests are not counted.
 	Waiting time.Duration
 	// Readings is nil unless some of the user's requests may be a backend's.
@@ -34,6 +36,7 @@ func (s *Stats) merge(other Stats) {
 	s.Calls += other.Calls
 	s.Refused += other.Refused
 	s.Failed += other.Failed
+	s.Untimed += other.Untimed
 	s.unanswered += other.unanswered
 	for i, n := range other.latencies {
 		s.latencies[i] += n
@@ -67,6 +70,9 @@ func (s *Stats) addSample(sample Sample) {
 	took := sample.Latency()
 	switch sample.result {
 	case succeeded:
+		if sample.IsUntimed {
+			s.Untimed++
+		}
 	case refused:
 		s.Refused++
 	case failed:

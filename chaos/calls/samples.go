@@ -11,7 +11,9 @@ import (
 // Sample is what the measurements need to know about one request. Its times are those of the history.
 type Sample struct {
 	Sent, Ended int64
-	result      result
+	// IsUntimed is true if the request was sent at some time after Sent. Its Latency is then only a pause between two results.
+	IsUntimed bool
+	result    result
 }
 
 type result uint8
@@ -25,7 +27,7 @@ const (
 )
 
 func sampleOf(l history.Line) Sample {
-	s := Sample{Sent: l.Call, Ended: l.Return}
+	s := Sample{Sent: l.Call, Ended: l.Return, IsUntimed: l.IsUntimed}
 	switch {
 	case l.Outcome == history.OK:
 		s.result = succeeded

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -11,11 +12,10 @@ import (
 	"github.com/posternhq/postern/internal/file/document"
 )
 
-// Client calls the user's deployed application throughout an experiment. The probe "recovery" judges its requests. The
-// tags give the keys in an experiment's file.
+// Client is the user's client, which sends requests throughout an experiment. The tags give the keys in an experiment's file.
 type Client struct {
-	// From is a VPC, an instance, onprem or internet.
-	From           string   `yaml:"from"`
+	// From is a VPC, an instance, onprem or internet. If it is empty, the client runs in the default VPC.
+	From           string   `yaml:"from,omitempty"`
 	Subnet         string   `yaml:"subnet,omitempty"`
 	SecurityGroups []string `yaml:"security_groups,omitempty"`
 	Routes         []string `yaml:"routes,omitempty"`
@@ -66,6 +66,27 @@ func (c Client) WithURLInCommand() Client {
 	return c
 }
 
+// NeedsURL reports whether the command refers to a URL that the client does not name.
+func (c Client) NeedsURL() bool {
+	return c.URL == "" && slices.ContainsFunc(c.Command, func(word string) bool { return strings.Contains(word, urlReference) })
+}
+
+// Expand returns the client with the values of the settings in place of ${NAME}. Other uses of $ are left to a shell.
+func (c Client) Expand(settings Settings) Client {
+	var pairs []string
+	for name, value := range settings {
+		pairs = append(pairs, "${"+name+"}", fmt.Sprint(value))
+	}
+	r := strings.NewReplacer(pairs...)
+	for _, text := range []*string{&c.From, &c.Subnet, &c.URL, &c.Method, &c.As, &c.Body, &c.Cache} {
+		*text = r.Replace(*text)
+	}
+	for _, list := range []*[]string{&c.SecurityGroups, &c.Routes, &c.Headers, &c.Command} {
+		*list = replaceInAll(*list, r)
+	}
+	return c
+}
+
 func replaceInAll(texts []string, r *strings.Replacer) (replaced []string) {
 	for _, text := range texts {
 		replaced = append(replaced, r.Replace(text))
@@ -73,11 +94,13 @@ func replaceInAll(texts []string, r *strings.Replacer) (replaced []string) {
 	return replaced
 }
 
+const needsPlace = "the client needs a place to call from: a VPC, an instance, onprem or internet"
+
 // Problem says why the client's settings contradict each other, or returns an empty string.
 func (c Client) Problem() string {
 	switch own := len(c.Command) > 0; {
-	case c.From == "":
-		return "the client needs a place to call from: a VPC, an instance, onprem or internet"
+	case c.From == "" && !own:
+		return needsPlace
 	case c.URL == "" && !own:
 		return "the client needs a URL or a command"
 	case c.Persistent && !own:
@@ -110,8 +133,8 @@ func (p *parser) parseClient(v *document.Value) *Client {
 		"cache":           p.stringParser(&c.Cache, "the cache"),
 		"command":         p.stringsParser(&c.Command, "the command"),
 		"persistent":      p.boolParser(&c.Persistent, "persistent"),
-		"interval":        p.durationParser(&c.Interval, "interval"),
-		"timeout":         p.durationParser(&c.Timeout, "timeout"),
+		"interval":        p.expanding(p.durationParser(&c.Interval, "interval")),
+		"timeout":         p.expanding(p.durationParser(&c.Timeout, "timeout")),
 	})
 	if problem := c.Problem(); problem != "" {
 		p.errorf(v, "%s", problem)
@@ -122,8 +145,10 @@ func (p *parser) parseClient(v *document.Value) *Client {
 func (p *parser) stringsParser(into *[]string, what string) func(*document.Value) {
 	return func(v *document.Value) {
 		p.forEachItem(v, what, func(v *document.Value) {
-			var item string
-			p.stringParser(&item, "an item of "+what)(v)
+			item := v.Text
+			if v.Kind != document.Number {
+				p.stringParser(&item, "an item of "+what)(v)
+			}
 			*into = append(*into, item)
 		})
 	}
@@ -139,9 +164,17 @@ func (p *parser) durationParser(into *time.Duration, what string) func(*document
 	}
 }
 
-// checkClientSteps reports the steps that need a client, and those that an experiment with a client cannot have. Such an
-// experiment runs on any cluster, so it has neither the built-in load nor control over the cluster's processes.
+// TestsApplication reports whether the experiment has the probe `recovery: client`, like those of a sweep. Such an experiment
+// runs on any cluster, so it has neither the built-in load nor control over the cluster's processes.
+func (e *Experiment) TestsApplication() bool {
+	return slices.ContainsFunc(e.Activities(), func(a *Activity) bool { return a.Provider.Postern != nil && a.Provider.Postern.Recovery })
+}
+
+// checkClientSteps reports the steps that need a client, and those that cannot accompany the probe `recovery: client`.
 func (p *parser) checkClientSteps(e *Experiment) {
+	if e.Client != nil && len(e.Client.Command) > 0 && !e.TestsApplication() {
+		return
+	}
 	for _, a := range e.Activities() {
 		switch step := a.Provider.Postern; {
 		case step == nil, step.Program != "":
@@ -150,12 +183,19 @@ func (p *parser) checkClientSteps(e *Experiment) {
 		case step.Recovery:
 			p.checkRecoveryTolerance(a.At.Get("tolerance"))
 		case e.Client != nil && (!step.Fault.IsTotalOutage() || step.For != 0):
-			p.errorf(a.At, "with a client, a step of type postern must be the probe recovery, "+
-				"or an outage such as `zone us-west-2a down`, without for or a percentage")
+			p.errorf(a.At, "with this client, a step of type postern must be the probe recovery, "+
+				"or an outage such as `zone us-west-2a down`, without for or a percentage; "+
+				"other steps need a client with a command, and the probe `recovery: own` instead of `recovery: client`")
 		}
 	}
 	if e.Client == nil {
 		return
+	}
+	if p.cluster != nil {
+		p.errorf(p.cluster, "an experiment with this client runs on the cluster in which the application is deployed: remove cluster")
+	}
+	if e.Client.From == "" {
+		p.errorf(e.Document, needsPlace)
 	}
 	measured := false
 	for _, a := range e.Method {

@@ -1,6 +1,7 @@
 package experiment
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -44,9 +45,7 @@ func (p *parser) parseExtensions(v *document.Value, e *Experiment) {
 					p.forEachItem(v, "programs", func(v *document.Value) { e.Programs = append(e.Programs, p.parseProgram(v, e.Programs)) })
 				},
 			})
-			if cluster := v.Get("cluster"); cluster != nil && e.Client != nil {
-				p.errorf(cluster, "an experiment with a client runs on the cluster in which the application is deployed: remove cluster")
-			}
+			p.cluster = cmp.Or(v.Get("cluster"), p.cluster)
 		case isLikelyTypo(name.Text, "postern"):
 			p.errorf(name, "unknown extension %q: postern?", name.Text)
 		default:

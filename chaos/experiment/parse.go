@@ -21,6 +21,8 @@ type Options struct {
 	SkipControls bool
 	// Variables are settings that the command line gives.
 	Variables map[string]any
+	// AlsoUsedIn holds texts outside the file that may refer to the Variables.
+	AlsoUsedIn []string
 }
 
 // Parse reads an experiment, as the function Parse does.
@@ -64,6 +66,8 @@ type parser struct {
 	// expandedByPostern marks the strings in which only Postern expands ${name}, such as URLs and pauses. An undefined
 	// name there must come from the command line, because no shell will expand it.
 	expandedByPostern map[*document.Value]bool
+	// cluster is the description of the cluster, or nil.
+	cluster *document.Value
 	// step is the activity that is being parsed, or nil.
 	step            *document.Value
 	unknownKeys     []unknownKey

@@ -2,6 +2,7 @@ package experiment
 
 import (
 	"bytes"
+	"errors"
 	"reflect"
 	"slices"
 
@@ -27,17 +28,7 @@ func (e *Experiment) TextOn(c Cluster, original []byte) ([]byte, error) {
 		c.MaxStaleness = StalenessBounds{AllEdges: 0}
 	}
 	root := nodeOf(e.Document)
-	extensions := ensureKey(root, "extensions")
-	if extensions.Kind != yaml.SequenceNode {
-		*extensions = yaml.Node{Kind: yaml.SequenceNode}
-	}
-	own := slices.IndexFunc(extensions.Content, func(n *yaml.Node) bool { return ensureKey(n, "name").Value == "postern" })
-	if own < 0 {
-		own = len(extensions.Content)
-		extensions.Content = append(extensions.Content, &yaml.Node{Kind: yaml.MappingNode})
-		ensureKey(extensions.Content[own], "name").SetString("postern")
-	}
-	cluster := ensureKey(extensions.Content[own], "cluster")
+	cluster := ensureKey(ensureOwnExtension(root), "cluster")
 	if err := cluster.Encode(c); err != nil {
 		return nil, err
 	}
@@ -46,6 +37,42 @@ func (e *Experiment) TextOn(c Cluster, original []byte) ([]byte, error) {
 			return nil, err
 		}
 	}
+	return encode(root)
+}
+
+// AsQuestionAbout returns the text of an experiment that asks what its faults do to a client. That client replaces the file's.
+// A text that is no experiment is returned unchanged, so that Parse can say why.
+func AsQuestionAbout(c Client, text []byte) ([]byte, error) {
+	parsed, _ := document.Parse(text, maxBytes)
+	if parsed == nil || parsed.Kind != document.Map {
+		return text, nil
+	}
+	root := nodeOf(parsed)
+	own := ensureOwnExtension(root)
+	if err := errors.Join(ensureKey(own, "question").Encode(true), ensureKey(own, "client").Encode(c)); err != nil {
+		return nil, err
+	}
+	return encode(root)
+}
+
+// ensureOwnExtension returns the extension postern, and adds it if it is missing.
+func ensureOwnExtension(root *yaml.Node) *yaml.Node {
+	extensions := ensureKey(root, "extensions")
+	if extensions.Kind != yaml.SequenceNode {
+		*extensions = yaml.Node{Kind: yaml.SequenceNode}
+	}
+	own := slices.IndexFunc(extensions.Content, func(n *yaml.Node) bool {
+		return n.Kind == yaml.MappingNode && ensureKey(n, "name").Value == "postern"
+	})
+	if own < 0 {
+		own = len(extensions.Content)
+		extensions.Content = append(extensions.Content, &yaml.Node{Kind: yaml.MappingNode})
+		ensureKey(extensions.Content[own], "name").SetString("postern")
+	}
+	return extensions.Content[own]
+}
+
+func encode(root *yaml.Node) ([]byte, error) {
 	var text bytes.Buffer
 	encoder := yaml.NewEncoder(&text)
 	encoder.SetIndent(2)

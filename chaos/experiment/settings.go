@@ -236,7 +236,7 @@ func (p *parser) checkSettingRefs(e *Experiment) {
 	e.deferredChecks = p.deferredChecks
 	p.validateStaticSubstitutions(e)
 	for _, name := range slices.Sorted(maps.Keys(p.Variables)) {
-		if used[name] || slices.Contains(all, name) {
+		if used[name] || slices.Contains(all, name) || strings.Contains(strings.Join(p.AlsoUsedIn, " "), "${"+name+"}") {
 			continue
 		}
 		if meant := slices.IndexFunc(all, func(other string) bool { return isLikelyTypo(name, other) }); meant >= 0 {

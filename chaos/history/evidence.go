@@ -14,8 +14,11 @@ const (
 	// which no edge serves.
 	Unserved Kind = "unserved"
 	// UserRequest is a request of one of the user's own clients, as the edge Target has reported it. Client is the VPC,
-	// Key is the API, and Value is the matching method. The requests of one Client may overlap.
+	// Key is the API, and Value is the matching method. The requests of one Client may overlap. If the client has reported
+	// the request itself, Target is AtClient.
 	UserRequest Kind = "user-request"
+	// ClientEnd records that the user's program has ended without a result for the time since Call.
+	ClientEnd Kind = "client-end"
 	// Unseen records that the user's requests to the edge Target between Call and Return are unknown. Value says why.
 	// If Target is empty, the requests to all edges are unknown.
 	Unseen Kind = "unseen"
@@ -23,3 +26,15 @@ const (
 	// security group. Key is the operation.
 	PathChange Kind = "path-change"
 )
+
+// AtClient is the Target of a UserRequest that was measured at the client.
+const AtClient = "the client"
+
+// SetResult sets the outcome of a UserRequest that was measured at the client.
+func (l *Line) SetResult(err error) {
+	l.Outcome = OK
+	if err != nil {
+		l.Outcome = Failed
+		l.Error = err.Error()
+	}
+}

@@ -206,6 +206,8 @@ type Line struct {
 	// Source is the address from which a UserRequest came. SelfContained is true if it has called no backend.
 	Source        string `json:"source,omitempty"`
 	SelfContained bool   `json:"self_contained,omitempty"`
+	// IsUntimed is true if a program has not stated the duration of a UserRequest. Call is then the time of its previous result.
+	IsUntimed bool `json:"untimed,omitempty"`
 	// Unreported is true if the response to a Request had no report, so that its class rests on the status.
 	Unreported bool `json:"unreported,omitempty"`
 	// Code is the response code of a DNS answer, such as NXDOMAIN.

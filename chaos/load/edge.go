@@ -112,6 +112,11 @@ func (l *Load) createResources(ctx context.Context) error {
 	if err := l.waitUntilEdgesReady(ctx); err != nil {
 		return err
 	}
+	if l.cfg.NeedsPrivateURL && !l.cfg.Shared {
+		if err := l.skipDNSDelays(ctx, nodes[0]); err != nil {
+			return fmt.Errorf("wait for the private API's name: %w", err)
+		}
+	}
 	l.awaitPrivateDNS(ctx)
 	return nil
 }

@@ -64,6 +64,8 @@ type Config struct {
 	Seed uint64
 	// Shared is true if the cluster may have other users.
 	Shared bool
+	// NeedsPrivateURL is true if the user's program will call the private API by its name.
+	NeedsPrivateURL bool
 }
 
 const (

@@ -35,6 +35,29 @@ func (p *privateAPI) host() string { return apiHost(p.api) }
 // PrivatePath returns the IDs of the VPC and of the endpoint through which the load calls its private API.
 func (l *Load) PrivatePath() (vpc, endpoint string) { return l.private.vpc, l.private.endpoint }
 
+// PrivateURL returns the URL at which the user's program can call the private API.
+func (l *Load) PrivateURL() (string, error) {
+	if !l.private.resolves {
+		return "", errors.New("the name in {{url}} does not resolve yet; run `postern dns advance 1h`, and try again")
+	}
+	return "https://" + l.private.host() + "/live", nil
+}
+
+// skipDNSDelays moves the DNS clock to the time at which the new endpoint and its names exist everywhere.
+func (l *Load) skipDNSDelays(ctx context.Context, node Member) error {
+	conn, err := l.cfg.Transport.Dial(node)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	delay := time.Duration(float64(l.dnsLimits.Added) * l.dnsLimits.Speed)
+	if _, err = adminv1.NewAdminClient(conn).AdvanceDns(ctx, &adminv1.AdvanceDnsRequest{DurationMs: delay.Milliseconds() + 1}); err != nil {
+		return err
+	}
+	_, err = l.waitForNewestVersion(ctx, nil)
+	return err
+}
+
 // HasEdge reports whether one of the members is an edge that serves an availability zone.
 func HasEdge(members []Member, zone string) bool {
 	return slices.ContainsFunc(members, func(m Member) bool { return m.Public != "" && partition.Covers(m.AZs, zone) })

@@ -23,7 +23,8 @@ func (r *execution) measureRequests(
 		r.waitForActionEffect(ctx)
 	}
 	began := r.cfg.Sched.Now()
-	if p.Period == "" && w.IsFaulty {
+	isAside := p.Period == "" && w.IsFaulty
+	if isAside {
 		// The measurement of the whole run has already waited for the requests in flight.
 		began = time.Time{}
 	}
@@ -40,13 +41,25 @@ func (r *execution) measureRequests(
 		if err != nil {
 			return 0, err
 		}
+		if p.Quantile > 0 && s.Untimed > 0 {
+			if p.Calls == calls.Own {
+				return 0, errUntimed
+			}
+			continue
+		}
 		requests += s.Calls
+		out.isLowerBound = out.isLowerBound || p.Quantile > 0 && !isAside && s.IsUnansweredAt(p.Quantile)
 		readings := cmp.Or(s.Readings, &calls.Readings{Certain: s, Worst: s})
 		all = max(all, valueOf(s))
 		certain = max(certain, valueOf(readings.Certain))
 		worst = max(worst, all, certain, valueOf(readings.Worst))
 	}
 	switch {
+	case p.Calls == calls.Own && r.cfg.StartClient != nil:
+		// A program whose requests hang sends few of them, and these are all that there is to judge.
+		if requests == 0 {
+			return 0, inconclusiveError{errors.New("your program reported no request in that time")}
+		}
 	case requests == 0 && p.Calls == calls.Own:
 		return 0, inconclusiveError{errNoOwnRequest}
 	case requests == 0:
@@ -70,6 +83,8 @@ func (r *execution) measureRequests(
 	}
 	return all, nil
 }
+
+var errUntimed = inconclusiveError{errors.New("your program states no latencies; let it print lines such as `ok 12ms`")}
 
 var errTooFewRequests = inconclusiveError{errors.New("the period had too few requests; lengthen the fault and the pauses, or raise --rate")}
 

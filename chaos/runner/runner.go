@@ -58,6 +58,8 @@ type Config struct {
 	// WatchTraffic, if set, records the user's requests until stop is called. The runner calls it once the configuration
 	// is complete, so that requests which only prepare the experiment do not count.
 	WatchTraffic func(ctx context.Context) (stop func())
+	// StartClient, if set, starts the experiment's client after the programs that it may need, and waits for its first successes.
+	StartClient func(context.Context, experiment.Client) (stop func(), err error)
 	// MeasureRecovery answers the recovery probes. It is nil if the experiment has no client.
 	MeasureRecovery func(ctx context.Context, bound time.Duration) (time.Duration, error)
 	// AwaitRecovery, if set, waits until restarted processes are ready. It does not wait while a fault is in force.
@@ -157,14 +159,29 @@ func Execute(ctx context.Context, cfg Config) (*Journal, error) {
 		stopWatching()
 		return nil, err
 	}
-	r.runPhases(ctx)
+	err = r.runBesideClient(ctx)
 	stopWatching()
 	end()
+	if err != nil {
+		return nil, err
+	}
 	r.updateJournal(func(j *Journal) {
 		j.End = Time(cfg.Sched.Now())
 		j.Duration = cfg.Sched.Now().Sub(began).Seconds()
 	})
 	return r.journal, nil
+}
+
+func (r *execution) runBesideClient(ctx context.Context) error {
+	if r.cfg.StartClient != nil {
+		stop, err := r.cfg.StartClient(ctx, r.cfg.Experiment.Client.Expand(r.settings()))
+		if err != nil {
+			return err
+		}
+		defer stop()
+	}
+	r.runPhases(ctx)
+	return nil
 }
 
 // settingValueOf returns the part of a probe's output that becomes the value of a setting.

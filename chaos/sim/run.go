@@ -77,7 +77,7 @@ func CheckSupported(e *experiment.Experiment) error {
 		return fmt.Errorf("the program %s cannot run in a simulation", e.Programs[0].Name)
 	}
 	if e.Client != nil {
-		return fmt.Errorf("the client in %s cannot run in a simulation", e.Client.From)
+		return errors.New("your client or program cannot run in a simulation, which has no real sockets: omit --sim")
 	}
 	activities := e.Activities()
 	for _, name := range slices.Sorted(maps.Keys(e.Configuration)) {

@@ -20,21 +20,13 @@ func addTrafficDoubts(result *evidence.Result, j *runner.Journal, seen *usertraf
 	if seen == nil || len(j.Run) == 0 {
 		return
 	}
-	// Requests may fail while the programs start, and while the rollbacks restore the system.
-	judged := usertraffic.Period{From: time.Time(j.Run[0].Start), To: time.Time(j.Run[0].Start).AddDate(1, 0, 0)}
-	if len(j.Rollbacks) > 0 {
-		judged.To = time.Time(j.Rollbacks[0].Start)
-	}
-	if failed := untoleratedErrors(j, seen, judged); failed > 0 {
-		result.AddDoubt("failed-requests", "%d of your %s failed, and no probe tolerates that. "+
-			"Add a probe such as {type: probe, name: errors, tolerance: [0, 5], provider: {type: postern, errors: own}}.",
-			failed, wording.Counted(seen.Requests, "request"))
-	}
+	judged := judgedPeriod(j)
+	addFailureDoubt(result, j, seen)
 	if stall := describeStall(j, seen, judged); stall != "" {
 		result.AddDoubt("unseen-requests", "%s. Accept this doubt only if a probe checks what your client experienced.", stall)
 	} else if gap, found := unjudgedGap(j, seen, judged); found {
 		result.AddDoubt("unseen-requests", "Your client's requests may have failed, because %s. "+
-			"Check what your client experienced with a process probe.", gap.Why)
+			"Name your client after --, or check what it experienced with a process probe.", gap.Why)
 	}
 	if held := describeHeldRequest(j, seen, judged); held != "" {
 		result.AddDoubt("unfinished-requests", "%s. Let the fault outlast the request, or give your client a timeout.", held)
@@ -48,6 +40,24 @@ func addTrafficDoubts(result *evidence.Result, j *runner.Journal, seen *usertraf
 	}
 	seen.Usage.AddRateDoubts(result, time.Duration(j.Duration*float64(time.Second)))
 	addCacheDoubts(result, faultsOf(j), seen.Caches, judged.To)
+}
+
+// judgedPeriod returns the time of the method. Requests may fail while the programs start, and while the rollbacks restore the
+// system.
+func judgedPeriod(j *runner.Journal) usertraffic.Period {
+	judged := usertraffic.Period{From: time.Time(j.Run[0].Start), To: time.Time(j.Run[0].Start).AddDate(1, 0, 0)}
+	if len(j.Rollbacks) > 0 {
+		judged.To = time.Time(j.Rollbacks[0].Start)
+	}
+	return judged
+}
+
+func addFailureDoubt(result *evidence.Result, j *runner.Journal, seen *usertraffic.Coverage) {
+	if failed := untoleratedErrors(j, seen, judgedPeriod(j)); failed > 0 {
+		result.AddDoubt("failed-requests", "%d of your %s failed, and no probe tolerates that. "+
+			"Add a probe such as {type: probe, name: errors, tolerance: [0, 5], provider: {type: postern, errors: own}}.",
+			failed, wording.Counted(seen.Requests, "request"))
+	}
 }
 
 // unjudgedGap returns a time in which a separate client's requests can have failed unseen, and about which no check

@@ -71,7 +71,9 @@ func evidenceOf(e *experiment.Experiment, j *runner.Journal, findings []Finding,
 	for _, limit := range judged.limits {
 		result.Exclude("%s", limit)
 	}
-	if e.Client == nil {
+	if cfg.Program != nil {
+		cfg.Program.addEvidence(&result, e, j, cfg.Traffic)
+	} else if e.Client == nil {
 		noteTrafficCoverageLimits(&result, e, j, cfg.Traffic)
 		addTrafficDoubts(&result, j, cfg.Traffic)
 	}

@@ -73,14 +73,14 @@ type trafficAnalysis struct {
 
 // whyProbeIncomplete returns why a probe may have missed errors or delays, or an empty string if it cannot have.
 func (t trafficAnalysis) whyProbeIncomplete(probe *runner.Run) string {
-	const advice = "; check what your client experienced with a process probe"
+	const advice = "; name your client after --, or check what it experienced with a process probe"
 	needsRequests := len(t.declared) > 0 || len(t.clients) > 0 || probe.PosternProvider().Calls == calls.Own
 	if !needsRequests && t.seen.Requests == 0 {
 		// The probe has measured only the built-in load.
 		return ""
 	}
-	if why := t.describeFaultAfter(probe); why != "" && probe.PosternProvider().Step == "" {
-		return why + "; run the probe again at the end of the method, or put it into the hypothesis"
+	if why := t.whyProbeEarly(probe); why != "" {
+		return why
 	}
 	if why := describeGapBefore(probe, t.seen); why != "" {
 		return why + advice
@@ -98,6 +98,14 @@ func (t trafficAnalysis) whyProbeIncomplete(probe *runner.Run) string {
 	if action, ok := t.unmeasuredAction(probe); ok {
 		return fmt.Sprintf("your clients sent no request that could meet the effect of the step %q; "+
 			"keep them running, and add pauses: {after: 5}", action.step.Name())
+	}
+	return ""
+}
+
+// whyProbeEarly returns why a probe ran too early to see all faults, or an empty string.
+func (t trafficAnalysis) whyProbeEarly(probe *runner.Run) string {
+	if why := t.describeFaultAfter(probe); why != "" && probe.PosternProvider().Step == "" {
+		return why + "; run the probe again at the end of the method, or put it into the hypothesis"
 	}
 	return ""
 }

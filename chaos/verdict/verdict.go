@@ -139,6 +139,8 @@ type Config struct {
 	EarlyTrouble string
 	// Traffic describes the user's requests. It is nil if the run cannot have any, as in a simulation.
 	Traffic *usertraffic.Coverage
+	// Program is set if the experiment's client has reported the Traffic.
+	Program *Program
 	// AddEvidence, if set, adds the doubts, the scope and the limits that only the caller knows.
 	AddEvidence func(*evidence.Result)
 	// Accept names the doubts that do not make the run inconclusive.
@@ -187,7 +189,11 @@ func ComputeOutcome(e *experiment.Experiment, j *runner.Journal, guarantees []ch
 	var traffic trafficVerdict
 	if complete {
 		findings, warnings := judgeFaultSteps(j, cfg.Drawn)
-		traffic = judgeTraffic(e, j, cfg.Traffic)
+		if cfg.Program != nil {
+			traffic = cfg.Program.judge(e, j)
+		} else {
+			traffic = judgeTraffic(e, j, cfg.Traffic)
+		}
 		all = slices.Concat(all, findings, traffic.findings)
 		cfg.Warnings = append(cfg.Warnings, warnings...)
 	}

@@ -96,15 +96,20 @@ func signerOf(ctx context.Context, config aws.Config) (string, error) {
 	return arn, nil
 }
 
-// runOnApplication runs an experiment that has a client, on the cluster in which the application is deployed.
+// runOnApplication runs an experiment with the probe `recovery: client`, on the cluster in which the application is deployed.
 func (c *runCmd) runOnApplication(ctx context.Context, g *cli.Globals, name string, text []byte, cfg chaos.Config) error {
 	if given := c.layoutFlags(); len(given) > 0 || c.rate(0) != 0 {
-		return errors.New("an experiment with a client uses a running cluster and sends no load; remove --rate and the cluster's settings")
+		return errors.New("this experiment uses a running cluster and sends no load; remove --rate and the cluster's settings")
+	}
+	settings, err := cfg.Experiment.ResolveSettings(cfg.Variables, nil)
+	if err != nil {
+		// The run reports the error, unless it provides the missing variable itself.
+		settings = cfg.Variables
 	}
 	shown := newLive(g)
 	defer shown.end()
 	app, end, err := openApplication(ctx, g, c.Client, c.Dir, application.Config{
-		Client:   *cfg.Experiment.Client,
+		Client:   cfg.Experiment.Client.Expand(settings),
 		Accept:   c.Accept,
 		Progress: shown.status,
 	})

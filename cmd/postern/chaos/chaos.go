@@ -48,6 +48,8 @@ Examples:
 // reading contains the flags that are common to the commands that read experiment files.
 type reading struct {
 	SkipControls bool `help:"Skip the controls that Postern cannot run, such as logging through a Python function. Safeguards still run."`
+	// program is the command that will become the experiment's client.
+	program []string
 }
 
 // note is an error in a file, or a remark about an ignored part of the file.
@@ -81,7 +83,7 @@ func (r reading) read(file string, variables map[string]any) (e *experiment.Expe
 	if decoded, err := textfile.Decode(text); err == nil {
 		text = decoded
 	}
-	e, wrong := experiment.Options{SkipControls: r.SkipControls, Variables: variables}.Parse(text)
+	e, wrong := experiment.Options{SkipControls: r.SkipControls, Variables: variables, AlsoUsedIn: r.program}.Parse(text)
 	if e != nil {
 		ignored = notes(file, e.Notes)
 	}

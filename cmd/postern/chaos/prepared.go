@@ -36,11 +36,14 @@ func (c *runCmd) name() string {
 }
 
 // usedVariables returns the names of the variables to which the experiment refers.
-func (c *runCmd) usedVariables() ([]string, error) {
-	if c.File == "" {
-		return experiment.VariablesIn(chaos.ExperimentOfFaults(c.Fault, c.For, nil))
+func (c *runCmd) usedVariables() (names []string, err error) {
+	text := chaos.ExperimentOfFaults(c.Fault, c.For, nil)
+	if c.File != "" {
+		text, err = load(c.File)
 	}
-	text, err := load(c.File)
+	if err == nil {
+		text, err = c.withProgram(text)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -56,9 +59,13 @@ func (c *runCmd) prepare(g *cli.Globals) (*preparedRun, error) {
 	p := &preparedRun{runCmd: *c, variables: values}
 	source := flags{c.File}
 	if c.File != "" {
+		c.program = c.Command
 		p.experiment, p.text, err = c.parse(g, c.File, values)
 	} else {
 		source, err = p.parseFaults()
+	}
+	if err == nil && len(c.Command) > 0 {
+		err = p.addProgram()
 	}
 	if err != nil {
 		return nil, err
@@ -89,6 +96,21 @@ func (p *preparedRun) parseFaults() (source flags, err error) {
 		source = append(source, "--fault", text)
 	}
 	return append(source, "--for", p.For.String()), nil
+}
+
+// addProgram makes the program after -- the experiment's client. The file was parsed without it, so that errors have the
+// right positions.
+func (p *preparedRun) addProgram() (err error) {
+	if p.text, err = p.withProgram(p.text); err != nil {
+		return err
+	}
+	e, problems := experiment.Options{SkipControls: p.SkipControls, Variables: p.variables}.Parse(p.text)
+	if len(problems) > 0 {
+		return cli.Usagef("%s", problems[0].Message)
+	}
+	e.Notes = p.experiment.Notes
+	p.experiment = e
+	return nil
 }
 
 // repeatingFlags returns the flags that change how the experiment is read and judged.
@@ -141,5 +163,5 @@ func (p *preparedRun) perform(ctx context.Context, g *cli.Globals, seed uint64, 
 }
 
 func (p *preparedRun) commandOnProcesses(seed uint64) string {
-	return fmt.Sprintf("%s%v --seed %d --rate %g", p.command, p.layoutFlags(), seed, p.rate(usualRate))
+	return fmt.Sprintf("%s%v --seed %d --rate %g%v", p.command, p.layoutFlags(), seed, p.rate(usualRate), p.programFlags())
 }

@@ -13,10 +13,14 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/alecthomas/kong"
+
 	"github.com/posternhq/postern/chaos"
 	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/userprogram"
 	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/cmd/postern/vpc"
 	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/internal/evidence"
 	"github.com/posternhq/postern/internal/file/ownfolder"
@@ -115,7 +119,9 @@ type runCmd struct {
 	strategies
 	repeated
 	cli.Client
+	ownProgram
 	File      string            `arg:"" optional:"" help:"Experiment file in Chaos Toolkit's format (YAML or JSON), or the name of a built-in experiment (see postern chaos list)."`
+	Command   []string          `arg:"" optional:"" help:"Your own client and its arguments, after --. {{url}} stands for a private API, and $${NAME} for a variable."`
 	Fault     []string          `sep:"none" help:"Inject this fault instead of running a file. Further faults begin 3 s apart, and all end together." placeholder:"FAULT"`
 	For       time.Duration     `default:"5s" help:"How long the last --fault lasts." placeholder:"DURATION"`
 	Variables map[string]string `name:"var" help:"Value of a setting of the experiment. NAME:TYPE=VALUE sets its type: int, float, bool or json." placeholder:"NAME=VALUE"`
@@ -130,6 +136,9 @@ built-in clients put the cluster under load, and their responses are checked aga
 Examples:
   postern chaos run leader-killed
   postern chaos run shop.yaml
+  postern chaos run --fault 'process edges kill' -- curl -fsS -m 1 '{{url}}'
+  postern chaos run --fault 'dns all servfail' --persistent -- python3 -u client.py '{{url}}'
+  postern chaos run --fault 'process edge1 pause' --vary retries=0,1,3 -- curl -fsS -m 1 --retry '${retries}' '{{url}}'
   postern chaos run --fault 'disk leader slow ${d}' --vary d=10ms,100ms,1s
   postern chaos run --fault 'process leader pause' --vary election-timeout=300ms,1s --repeat 10 --sim
   postern chaos run shop.yaml --repeat 10 --baseline last-week --max-worse 25%
@@ -141,8 +150,9 @@ Exit codes:
   1  The hypothesis or a guarantee was violated, or a process exited unexpectedly.
   2  Evidence is missing, --accept does not name a doubt, or an error occurred.
 
-The probes "errors" and "latency" also count your own requests, but only those that reach an API at an edge. An
-experiment with a client, such as one that postern chaos sweep has saved, runs on the cluster of --api or --dir.
+Each run of your program is one request, and exit code 0 is a success. Runs can overlap. The program gets the AWS variables of
+the cluster. With --dir and --from, it can call your own API. Its failed requests change the exit code only through a probe
+or --max-worse. An experiment that postern chaos sweep has saved runs on the cluster of --api or --dir.
 
 An experiment that cuts the leader off for 20 seconds:
 
@@ -163,7 +173,10 @@ An experiment that cuts the leader off for 20 seconds:
 }
 
 // Validate is called by kong.
-func (c *runCmd) Validate() error {
+func (c *runCmd) Validate(parsed *kong.Context) error {
+	if err := c.separateProgram(parsed.Args); err != nil {
+		return err
+	}
 	switch {
 	case c.File == "" && len(c.Fault) == 0:
 		return errors.New("name an experiment (see postern chaos list), or a fault with --fault")
@@ -197,7 +210,7 @@ func (c *runCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if c.Sim {
 		return p.simulate(ctx, g, c.simulated, p.simulation())
 	}
-	if e.Client != nil {
+	if e.TestsApplication() {
 		cfg := chaos.Config{Experiment: e, Variables: p.variables, Judged: p.verdictConfig(), Command: p.command}
 		return p.runOnApplication(ctx, g, c.name(), p.text, cfg)
 	}
@@ -256,6 +269,14 @@ func (c *onCluster) runOnProcesses(ctx context.Context, g *cli.Globals, text []b
 	defer shown.end()
 	if _, state, err := processes.Load(cfg.Cluster); err == nil {
 		shown.say("watch it, or stop it: http://%s/console/experiment", state.Addresses.API)
+	}
+	api, err := clientOf(cli.Client{}, cfg.Cluster)
+	if err != nil {
+		return nil, err
+	}
+	cfg.Enter = func(ctx context.Context, place userprogram.Place) (userprogram.Host, error) {
+		shown.say("checking that your program works without a fault")
+		return vpc.Entrance(g, api)(ctx, place)
 	}
 	cfg.Rate = c.rate(usualRate)
 	cfg.Seed = c.Seed

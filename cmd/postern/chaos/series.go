@@ -109,8 +109,8 @@ func (c *runCmd) prepareVariants(ctx context.Context, g *cli.Globals, s *series.
 
 // checkCluster returns an error if the experiment cannot be repeated on its cluster.
 func (p *preparedRun) checkCluster(ctx context.Context) error {
-	if p.experiment.Client != nil {
-		return errors.New("an experiment with a client cannot be part of a series; run it once for each value, with --var")
+	if p.experiment.TestsApplication() {
+		return errors.New("the probe `recovery: client` cannot be part of a series; use `recovery: own`, or run each value with --var")
 	}
 	if p.Dir != "" && !p.Sim {
 		_, err := p.runningCluster(ctx, p.experiment)

@@ -1,0 +1,62 @@
+package verdict
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/runner"
+	"github.com/posternhq/postern/chaos/userprogram"
+	"github.com/posternhq/postern/chaos/usertraffic"
+	"github.com/posternhq/postern/internal/display/wording"
+	"github.com/posternhq/postern/internal/evidence"
+)
+
+// Program describes the experiment's client. That program reports every request itself, so none of them can be unseen.
+type Program struct {
+	// Exit is nil unless the program has ended by itself.
+	Exit *userprogram.Exit
+	// AtEdges is what the edges have seen meanwhile.
+	AtEdges *usertraffic.Coverage
+}
+
+// judge is like judgeTraffic.
+func (p *Program) judge(e *experiment.Experiment, j *runner.Journal) (judged trafficVerdict) {
+	t := trafficAnalysis{journal: j, faults: faultsOf(j)}
+	for _, probe := range lastTrafficProbes(j) {
+		if why := t.whyProbeEarly(probe); why != "" && *probe.ToleranceMet {
+			judged.findings = []Finding{{Kind: "traffic", Name: probe.Name(), Result: NotChecked, Why: why}}
+		}
+	}
+	if p.Exit == nil {
+		return judged
+	}
+	exit := Finding{Kind: "program", Name: e.Client.Command[0], Result: Failed}
+	exit.Why = fmt.Sprintf("after %.1f s, %v", p.Exit.At.Sub(time.Time(j.Start)).Seconds(), p.Exit.Err)
+	if !p.Exit.IsCrash() {
+		exit.Result = NotTested
+		exit.Why += "; keep it running until it is stopped"
+	}
+	outlastsProgram := func(f faultStep) bool { return !f.known || f.period.To.After(p.Exit.At) }
+	if p.Exit.IsCrash() || slices.ContainsFunc(t.faults, outlastsProgram) {
+		judged.findings = append(judged.findings, exit)
+	}
+	return judged
+}
+
+// addEvidence says where the edges contradict the program's results. A question makes no claim that could be doubted.
+func (p *Program) addEvidence(result *evidence.Result, e *experiment.Experiment, j *runner.Journal, reported *usertraffic.Coverage) {
+	if p.AtEdges.Requests == 0 {
+		result.Exclude("No request of your program reached an API at an edge.")
+	}
+	if p.AtEdges.Errors > 0 && reported.Errors == 0 {
+		result.Exclude("Your program reported no failure, but the edges returned %s. It has retried, or ignores errors, as curl does without -f.",
+			wording.Counted(p.AtEdges.Errors, "error"))
+	}
+	if e.IsQuestion || len(j.Run) == 0 {
+		return
+	}
+	addFailureDoubt(result, j, reported)
+	addCacheDoubts(result, faultsOf(j), p.AtEdges.Caches, judgedPeriod(j).To)
+}

@@ -1,0 +1,93 @@
+package chaos
+
+import (
+	"errors"
+	"fmt"
+	"os/exec"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/posternhq/postern/chaos/experiment"
+)
+
+// ownProgram contains the flags of `chaos run` that describe the program after --.
+type ownProgram struct {
+	Persistent    bool          `env:"-" help:"Start the program once. It must print a line for each request, which begins with ok or a 2xx status on success, and may add the duration, as in 'ok 12ms'."`
+	From          string        `env:"-" once:"" help:"Where the program runs: a VPC or an EC2 instance (its id, Name tag or logical ID), onprem or internet. By default it is the default VPC." placeholder:"CALLER"`
+	Subnet        string        `env:"-" once:"" help:"Subnet of the program; the VPC's first one by default." placeholder:"ID"`
+	SecurityGroup []string      `env:"-" help:"Security groups of the program; the VPC's default group by default." placeholder:"ID"`
+	Route         []string      `env:"-" help:"VPCs that an onprem program has a route to." placeholder:"VPC"`
+	Interval      time.Duration `env:"-" help:"Time between two runs of the program. The default is twice the time of the first run, from 250ms to 2s." placeholder:"DURATION"`
+	Timeout       time.Duration `env:"-" help:"Time after which a run of the program has failed. The default is 10s." placeholder:"DURATION"`
+}
+
+// separateProgram takes the words after -- for the program, although the parser may have taken the first for the file.
+func (c *runCmd) separateProgram(arguments []string) error {
+	separator := slices.Index(arguments, "--")
+	if separator < 0 && len(c.Command) > 0 {
+		return fmt.Errorf("unexpected argument %q: put a fault in quotes, and a program after --", c.Command[0])
+	}
+	if program := arguments[separator+1:]; separator >= 0 && len(program) > len(c.Command) && (len(c.Fault) > 0 || len(program) > 1) {
+		c.File = ""
+		c.Command = program
+	}
+	if len(c.Command) == 0 {
+		if !reflect.ValueOf(c.ownProgram).IsZero() {
+			return errors.New("--persistent, --from and the other flags of a program need that program after --")
+		}
+		return nil
+	}
+	if problem := c.client().Problem(); problem != "" {
+		return errors.New(problem)
+	}
+	if _, err := exec.LookPath(c.Command[0]); err != nil && !strings.Contains(c.Command[0], "${") {
+		return fmt.Errorf("your program cannot run: %w", err)
+	}
+	return nil
+}
+
+func (c *runCmd) client() experiment.Client {
+	return experiment.Client{
+		From:           c.From,
+		Subnet:         c.Subnet,
+		SecurityGroups: c.SecurityGroup,
+		Routes:         c.Route,
+		Command:        c.Command,
+		Persistent:     c.Persistent,
+		Interval:       c.Interval,
+		Timeout:        c.Timeout,
+	}
+}
+
+// withProgram adds the program, if there is one, to the text of an experiment.
+func (c *runCmd) withProgram(text []byte) ([]byte, error) {
+	if len(c.Command) == 0 {
+		return text, nil
+	}
+	return experiment.AsQuestionAbout(c.client(), text)
+}
+
+// programFlags returns the end of the command line that repeats a run.
+func (c *runCmd) programFlags() (f flags) {
+	if len(c.Command) == 0 {
+		return nil
+	}
+	add := func(name string, values ...string) {
+		if slices.Contains(c.typed, name) {
+			f = append(f, "--"+name, strings.Join(values, ","))
+		}
+	}
+	add("dir", c.Dir)
+	add("from", c.From)
+	add("subnet", c.Subnet)
+	add("security-group", c.SecurityGroup...)
+	add("route", c.Route...)
+	add("interval", c.Interval.String())
+	add("timeout", c.Timeout.String())
+	if c.Persistent {
+		f = append(f, "--persistent")
+	}
+	return slices.Concat(f, flags{"--"}, c.Command)
+}
