@@ -76,6 +76,7 @@ func (s Session) executeSteps(ctx context.Context, clients *load.Load) (*runner.
 	s.Steps.HasLoad = clients != nil
 	if clients != nil {
 		s.Steps.Associate = clients.MeasureAssociation
+		s.Steps.Measures.SetDNSDelays(clients.DNSDelays())
 	}
 	s.BeforeSteps(clients)
 	if s.AfterSteps != nil {

@@ -2,12 +2,14 @@ package load
 
 import (
 	"context"
+	"math"
 	"strconv"
 	"sync/atomic"
 	"time"
 
 	"github.com/posternhq/postern/chaos/check"
 	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/chaos/measure"
 	"github.com/posternhq/postern/dnsprop/propagation"
 	"github.com/posternhq/postern/dnsprop/resolver"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -42,6 +44,8 @@ type DNSLimits struct {
 	Pending time.Duration
 	// Speed is the speed of the DNS clock.
 	Speed float64
+	// Usual is unlimited if the profile loses changes.
+	Usual measure.DNSDelays
 }
 
 // removalGrace is the extra time, on top of the DNS propagation schedule, that name servers and clients get to
@@ -72,12 +76,17 @@ func DNSLimitsFor(s *adminv1.Settings) (DNSLimits, error) {
 		Added:   real(profile.Endpoint.Max() + delay + negativeTTL),
 		Pending: real(profile.Endpoint.Max()),
 		Speed:   s.GetDnsSpeed(),
+		Usual:   measure.DNSDelays{NameServers: math.MaxInt64, Resolvers: math.MaxInt64},
 	}
 	if profile.Lost == 0 && !profile.Reorder {
 		out.Removed = real(delay+ttl+cache.ServeStale) + removalGrace
+		out.Usual = measure.DNSDelays{NameServers: delay, Resolvers: delay + max(ttl, negativeTTL)}
 	}
 	return out, nil
 }
+
+// DNSDelays returns how long the cluster's DNS changes can take without any fault.
+func (l *Load) DNSDelays() measure.DNSDelays { return l.dnsLimits.Usual }
 
 // maxAwaitedAddition leaves a margin below the time that guarantee 11 allows for convergence.
 const maxAwaitedAddition = 25 * time.Second

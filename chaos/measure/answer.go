@@ -2,6 +2,7 @@ package measure
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,24 +21,28 @@ const (
 	noticeableSlowdown = 10 * time.Millisecond
 )
 
-// Answer says in plain words what clients noticed, with a line for each fault that they noticed.
+// Answer says in plain words what clients noticed, with a line for each episode that they noticed. The user's program comes first.
 func (s Summary) Answer() []string {
 	lines := []string{}
-	for _, e := range s.Effects {
-		switch text, wasNoticed := e.describe(); {
-		case text == "":
+	isSimple := len(s.Effects) == 1 && (s.program == nil || s.program.failedEarly == 0)
+	for _, e := range s.episodes {
+		switch parts, wasNoticed := e.describe(s.program); {
+		case len(parts) == 0:
 			return lines
-		case len(s.Effects) == 1:
-			lines = append(lines, text)
+		case isSimple:
+			lines = parts
 		case wasNoticed:
-			lines = append(lines, fmt.Sprintf("Under %q: %s", e.Fault, text))
+			lines = append(lines, fmt.Sprintf("Under %s: %s", e.describeCauses(), strings.Join(parts, " ")))
 		}
 	}
 	if len(lines) == 0 && len(s.Effects) > 1 {
 		lines = append(lines, fmt.Sprintf("Clients noticed none of the %d faults that were measured.", len(s.Effects)))
 	}
-	if more := len(lines) - maxAnsweredFaults; more > 1 {
-		lines = append(lines[:maxAnsweredFaults], fmt.Sprintf("The report has the effects of %d more faults.", more))
+	if len(lines) > maxAnsweredFaults+1 {
+		lines = append(lines[:maxAnsweredFaults], "The report has the effects of the later faults.")
+	}
+	if s.program != nil && !isSimple {
+		lines = slices.Insert(lines, 0, s.program.describeRun())
 	}
 	if p := s.Staleness.SlowestToRevoke(); p != nil && time.Duration(p.Revoked) >= noticeableDelay {
 		lines = append(lines, s.Staleness.DescribeRevocationDelay())
@@ -45,17 +50,37 @@ func (s Summary) Answer() []string {
 	return lines
 }
 
-func (e Effect) describe() (text string, wasNoticed bool) {
+// describe returns the text about the user's program, if there is one, and the text about the other clients.
+func (e Effect) describe(program *programTotals) (parts []string, wasNoticed bool) {
+	prefix := ""
+	if len(e.Services) > 0 && e.Services[0].IsAtClient {
+		var text string
+		text, wasNoticed = program.describeEpisode(e, e.Services[0])
+		parts = append(parts, text)
+		prefix = "Built-in load: "
+		e.Services = e.Services[1:]
+	}
+	text, haveOthersNoticed := e.describeServices()
+	if text != "" {
+		parts = append(parts, prefix+text)
+	}
+	return parts, wasNoticed || haveOthersNoticed
+}
+
+func (e Effect) describeServices() (text string, wasNoticed bool) {
 	var sentences, unaffected, unknown []string
 	for _, s := range e.Services {
 		switch said := s.describeDamage(); {
-		case said != "":
+		case said != "" && !s.IsIncomplete:
 			sentences = append(sentences, said+s.describeLateRecovery(e))
-		case s.IsIncomplete || s.Recovery.State == RecoveryUnknown || s.wasSlowAlready():
+		case s.Recovery.State == RecoveryUnknown || s.wasSlowAlready():
 			unknown = append(unknown, s.Label)
 		case s.describeStaleness() != "":
 			// A place that does not respond looks stale too, so only this case mentions the staleness.
 			sentences = append(sentences, wording.Capitalized(s.Label)+" kept succeeding, but "+s.describeStaleness())
+		case s.damage.hasOutliers:
+			slowest := staleness.Duration(s.damage.slowest)
+			sentences = append(sentences, fmt.Sprintf("%s kept succeeding, and the slowest took %v.", wording.Capitalized(s.Label), slowest))
 		default:
 			unaffected = append(unaffected, s.Label)
 		}
@@ -80,10 +105,16 @@ func (s ServiceEffect) wasSlowAlready() bool {
 	return after != nil && s.damage.median > 2*time.Duration(after.Time)+slowMargin
 }
 
+// hasSlowed reports whether the requests kept succeeding with a higher median.
+func (s ServiceEffect) hasSlowed() bool {
+	before := s.Periods[experiment.PeriodBefore].P50
+	return before != nil && s.damage.stopped == 0 && s.damage.median > time.Duration(before.Time)*3/2+noticeableSlowdown
+}
+
 func (s ServiceEffect) describeDamage() string {
 	d := s.damage
 	before := s.Periods[experiment.PeriodBefore].P50
-	hasSlowed := before != nil && d.stopped == 0 && d.median > time.Duration(before.Time)*3/2+noticeableSlowdown
+	hasSlowed := s.hasSlowed()
 	var clauses []string
 	switch {
 	case d.stopped > 0:
@@ -122,7 +153,7 @@ func (s ServiceEffect) describeDamage() string {
 
 func (s ServiceEffect) describeLateRecovery(e Effect) string {
 	switch r := s.Recovery; {
-	case r.IsBackground || e.To == nil || time.Duration(r.AfterEnd) < StableTime:
+	case e.To == nil || time.Duration(r.AfterEnd) < StableTime:
 		return ""
 	case r.State == NotRecovered:
 		return fmt.Sprintf(" They had not recovered %v after the fault.", r.AfterEnd)
@@ -131,12 +162,8 @@ func (s ServiceEffect) describeLateRecovery(e Effect) string {
 }
 
 func (s ServiceEffect) describeStaleness() string {
-	usual := staleness.Duration(0)
-	if before := s.Periods[experiment.PeriodBefore].Staleness; before != nil {
-		usual = before.Time
-	}
-	switch during := s.Periods[experiment.PeriodDuring].Staleness; {
-	case during == nil || during.Time < usual+max(during.Resolution, staleness.Duration(noticeableDelay)):
+	switch during := s.damage.staleness; {
+	case during == nil:
 		return ""
 	case during.IsLowerBound:
 		return fmt.Sprintf("a change had not reached %s after %v.", during.Place, during.Time)

@@ -2,6 +2,7 @@ package measure
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/posternhq/postern/chaos/calls"
@@ -46,6 +47,8 @@ type ServiceEffect struct {
 	Recovery Recovery                      `json:"recovery"`
 	// IsIncomplete is true if the figures come from the edges, and the fault can act before an edge sees a request.
 	IsIncomplete bool `json:"incomplete,omitempty"`
+	// IsAtClient is true if the user's program has reported the requests itself.
+	IsAtClient bool `json:"at_client,omitempty"`
 
 	damage damage
 }
@@ -86,7 +89,8 @@ const MinRequests = 5
 // minRequestsForP99 is the number of requests below which the 99th percentile would only be the slowest request.
 const minRequestsForP99 = 100
 
-func (s *Set) effectOf(f Fault, samples map[string][]calls.Sample) Effect {
+// effectOf measures a fault. The staleness ignores the responses after the horizon.
+func (s *Set) effectOf(f Fault, samples map[string][]calls.Sample, horizon int64) Effect {
 	e := Effect{
 		Step:           f.Name,
 		Fault:          f.Step.Fault,
@@ -99,7 +103,11 @@ func (s *Set) effectOf(f Fault, samples map[string][]calls.Sample) Effect {
 	}
 	stale := map[experiment.Period]staleness.Summary{}
 	for period, w := range f.Periods {
-		stale[period] = s.StalenessIn(period, w.From, w.To)
+		if period == experiment.PeriodDuring {
+			stale[period] = s.Staleness.SummaryUntil(w.From, w.To, horizon)
+		} else {
+			stale[period] = s.StalenessIn(period, w.From, w.To)
+		}
 	}
 	for _, service := range Services {
 		all := samples[service.Group]
@@ -108,17 +116,29 @@ func (s *Set) effectOf(f Fault, samples map[string][]calls.Sample) Effect {
 		}
 		effect := ServiceEffect{Service: service, Periods: map[experiment.Period]Figures{}, Recovery: recoveryOf(f, all)}
 		effect.damage = damageOf(f, effect.Recovery, all)
-		effect.IsIncomplete = service.Group == calls.Own && s.canActUnseen(f)
+		effect.damage.staleness = s.unusualStaleness(stale, service.Group)
+		effect.IsAtClient = service.Group == calls.Own && s.hasClient.Load()
+		effect.IsIncomplete = service.Group == calls.Own && !effect.IsAtClient && s.canActUnseen(f)
+		if effect.IsIncomplete {
+			effect.Recovery = Recovery{State: RecoveryUnknown}
+		}
 		for period, w := range f.Periods {
 			figures := figuresOf(s.Calls.StatsIn(service.Group, w))
 			if figures.Requests >= MinRequests {
 				figures.Rate = rateIn(w, all, service.Group != calls.Own)
 			}
+			if effect.IsAtClient && figures.Requests > 0 {
+				// These requests are no sample. They are few if each of them hangs.
+				figures.ErrorPercent = new(100 * float64(figures.Errors) / float64(figures.Requests))
+			}
+			if effect.IsIncomplete && period != experiment.PeriodBefore {
+				figures = Figures{Requests: figures.Requests, Errors: figures.Errors}
+			}
 			figures.Staleness = worstStaleness(stale[period], service.Group)
 			effect.Periods[period] = figures
 		}
 		// The damage includes the time until the recovery, so its own median could contradict the table.
-		if during := effect.Periods[experiment.PeriodDuring].P50; during != nil && !during.IsFailure && !e.HasLaterFaults {
+		if during := effect.Periods[experiment.PeriodDuring].P50; during != nil && !during.IsFailure {
 			effect.damage.median = time.Duration(during.Time)
 		}
 		e.Services = append(e.Services, effect)
@@ -128,7 +148,7 @@ func (s *Set) effectOf(f Fault, samples map[string][]calls.Sample) Effect {
 
 func figuresOf(stats calls.Stats) Figures {
 	latency := func(fraction float64, minRequests int) *Latency {
-		if stats.Calls < minRequests {
+		if stats.Calls < minRequests || stats.Untimed > 0 {
 			return nil
 		}
 		return &Latency{Time: staleness.Duration(stats.Quantile(fraction)), IsFailure: stats.IsUnansweredAt(fraction)}
@@ -174,28 +194,12 @@ func (s *Set) canActUnseen(f Fault) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, l := range s.faultStarts {
-		if l.Call >= s.Offset(f.Start) && l.Call < f.During().To && usertraffic.CanActUnseen(l) {
+		hadEnded := func(end history.Line) bool {
+			return end.Key == l.Key && end.Call >= l.Call && end.Call < f.During().From
+		}
+		if l.Call < f.During().To && usertraffic.CanActUnseen(l) && !slices.ContainsFunc(s.faultEnds, hadEnded) {
 			return true
 		}
 	}
 	return false
-}
-
-// StalenessIn measures the writes from first until last, which belong to a period.
-func (s *Set) StalenessIn(period experiment.Period, first, last int64) staleness.Summary {
-	if period == experiment.PeriodBefore {
-		return s.Staleness.SummaryBefore(first, last)
-	}
-	return s.Staleness.SummaryBetween(first, last)
-}
-
-// worstStaleness returns the staleness of the slowest place that serves a group of requests, or nil.
-func worstStaleness(s staleness.Summary, group string) (worst *Staleness) {
-	for _, p := range s.Places {
-		serves := p.DNS && group == history.DNS || !p.DNS && group == history.Edges
-		if serves && p.Visible.Count() > 0 && (worst == nil || p.Quantile(1) > worst.Time) {
-			worst = &Staleness{Time: p.Quantile(1), Resolution: p.Interval, Place: p.Name, IsLowerBound: p.IsLowerBound()}
-		}
-	}
-	return worst
 }

@@ -6,6 +6,7 @@ package measure
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/posternhq/postern/chaos/calls"
@@ -21,6 +22,10 @@ type Set struct {
 	Calls      calls.Tally
 	Staleness  staleness.Tracker
 	Leadership leadership.Tracker
+
+	// hasClient is set once the user's program has reported a request.
+	hasClient atomic.Bool
+	dnsDelays atomic.Pointer[DNSDelays]
 
 	mu sync.Mutex
 	// faultStarts and faultEnds hold the history's Fault and Healed lines.
@@ -38,6 +43,8 @@ func (s *Set) Add(l history.Line) {
 	switch l.Kind {
 	case history.Fault:
 		s.faultStarts = append(s.faultStarts, l)
+	case history.UserRequest:
+		s.hasClient.Store(l.Target == history.AtClient)
 	case history.Healed:
 		s.faultEnds = append(s.faultEnds, l)
 	}
@@ -53,6 +60,10 @@ type Summary struct {
 	MoreEffects int
 	Staleness   staleness.Summary
 	Leadership  leadership.Summary
+
+	episodes []episode
+	// program is nil unless the user's program has reported its requests.
+	program *programTotals
 }
 
 // maxEffects limits the faults that a Summary describes, because each costs a pass over the history.
@@ -70,8 +81,13 @@ func (s *Set) Summary(steps []Step) Summary {
 	for _, service := range Services {
 		samples[service.Group] = s.Calls.SamplesOf(service.Group)
 	}
-	for _, f := range s.Faults(steps)[:min(len(steps), maxEffects)] {
-		summary.Effects = append(summary.Effects, s.effectOf(f, samples))
+	faults := s.Faults(steps)
+	for _, f := range faults[:min(len(steps), maxEffects)] {
+		summary.Effects = append(summary.Effects, s.effectOf(f, samples, Ongoing))
+	}
+	summary.episodes = s.episodesOf(faults, samples)
+	if s.hasClient.Load() {
+		summary.program = totalsOf(samples[calls.Own], faults)
 	}
 	return summary
 }

@@ -33,8 +33,6 @@ type Recovery struct {
 	Resolution staleness.Duration `json:"resolution_ms"`
 	// IsBackground is true if the fault was only the setting of a later fault, such as the slow network on which a leader is killed.
 	IsBackground bool `json:"background,omitempty"`
-	// horizon is the end of the time that was examined.
-	horizon int64
 }
 
 func (r Recovery) String() string {
@@ -74,17 +72,27 @@ func recoveryOf(f Fault, all []calls.Sample) Recovery {
 	if f.AloneUntil == 0 {
 		return whole
 	}
-	if f.Slows && keptSucceeding(calls.Window{From: f.During().From, To: f.AloneUntil}, all) {
+	if isBackgroundAt(f, f.AloneUntil, all) {
 		whole.IsBackground = true
 		return whole
 	}
-	limit := min(normalLatency(f, all), StableTime).Microseconds()
-	wasHanging := func(s calls.Sample) bool { return s.Sent < f.AloneUntil-limit && s.Ended >= f.AloneUntil }
-	alone := recoveryUntil(f, f.AloneUntil, all)
-	if (alone.State == Unaffected || alone.State == Recovered) && !slices.ContainsFunc(all, wasHanging) {
+	if alone, isNormal := recoveryBefore(f, f.AloneUntil, all); isNormal {
 		return alone
 	}
 	return whole
+}
+
+// isBackgroundAt reports whether a fault outlasts a time, and has only slowed the requests until then.
+func isBackgroundAt(f Fault, at int64, all []calls.Sample) bool {
+	return f.Slows && at <= f.During().To-minPeriod && keptSucceeding(calls.Window{From: f.During().From, To: at}, all)
+}
+
+// recoveryBefore returns the recovery up to a time, and whether the requests were normal then.
+func recoveryBefore(f Fault, at int64, all []calls.Sample) (r Recovery, isNormal bool) {
+	limit := min(normalLatency(f, all), StableTime).Microseconds()
+	wasHanging := func(s calls.Sample) bool { return s.Sent < at-limit && s.Ended >= at }
+	r = recoveryUntil(f, at, all)
+	return r, (r.State == Unaffected || r.State == Recovered) && !slices.ContainsFunc(all, wasHanging)
 }
 
 // keptSucceeding reports whether the requests of a window had neither an error nor a pause that their latency does not explain.
@@ -125,7 +133,7 @@ func longestPause(w calls.Window, samples []calls.Sample) (longest int64) {
 func recoveryUntil(f Fault, horizon int64, all []calls.Sample) Recovery {
 	during := f.During()
 	samples := slices.DeleteFunc(slices.Clone(all), func(s calls.Sample) bool { return s.Ended < during.From || s.Ended >= horizon })
-	r := Recovery{State: Unaffected, Resolution: microseconds(medianGap(samples)), horizon: horizon}
+	r := Recovery{State: Unaffected, Resolution: microseconds(medianGap(samples))}
 	limit := normalLatency(f, all)
 	closely := max(StableTime, 2*time.Duration(r.Resolution)).Microseconds()
 	slowsShare := hasSlowShare(during, samples, limit)
@@ -191,7 +199,15 @@ func normalLatency(f Fault, samples []calls.Sample) time.Duration {
 	if latencies.Count() == 0 {
 		return Ongoing
 	}
+	if areUntimed(samples) {
+		// A program may pause only after every few requests.
+		return latencies.Quantile(1)*5/4 + slowMargin
+	}
 	return latencies.Quantile(0.9)*5/4 + slowMargin
+}
+
+func areUntimed(samples []calls.Sample) bool {
+	return slices.ContainsFunc(samples, func(s calls.Sample) bool { return s.IsUntimed && !s.IsError() })
 }
 
 // medianGap returns the usual time between two requests, in microseconds.

@@ -55,16 +55,17 @@ func (e Effect) rows() (rows [][]string) {
 					recovery = "unknown: the edges cannot see all errors and delays"
 				}
 			}
-			row := append([]string{label, string(period)}, s.Periods[period].cells()...)
+			row := append([]string{label, string(period)}, s.cellsOf(period)...)
 			rows = append(rows, append(row, recovery))
 		}
 	}
 	return rows
 }
 
-func (f Figures) cells() []string {
-	if f.Requests == 0 {
-		return []string{"0", "", "", "", "", "", ""}
+func (s ServiceEffect) cellsOf(period experiment.Period) []string {
+	f := s.Periods[period]
+	if f.Requests == 0 || s.IsIncomplete && period != experiment.PeriodBefore {
+		return []string{strconv.Itoa(f.Requests), "", "", "", "", "", ""}
 	}
 	rate := tooFew
 	if f.Rate != nil {
@@ -73,6 +74,9 @@ func (f Figures) cells() []string {
 	errors := fmt.Sprintf("%d of %d", f.Errors, f.Requests)
 	if f.ErrorPercent != nil {
 		errors = FormatNumber(*f.ErrorPercent) + "%"
+	}
+	if s.damage.isUntimed {
+		return []string{strconv.Itoa(f.Requests), rate, errors, "", "", "", ""}
 	}
 	return []string{strconv.Itoa(f.Requests), rate, errors, f.P50.String(), f.P99.String(), f.Max.String(), f.Staleness.String()}
 }

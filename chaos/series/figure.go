@@ -194,14 +194,18 @@ func (l *readingList) addPeriod(service measure.ServiceEffect, period experiment
 		return
 	}
 	l.add(figure("errors", Percent, prominence, max(200/float64(f.Requests), 1)), *f.ErrorPercent, false)
-	l.add(latency("p50", prominence, medianResolution), milliseconds(f.P50.Time), f.P50.IsFailure)
+	if f.P50 != nil {
+		l.add(latency("p50", prominence, medianResolution), milliseconds(f.P50.Time), f.P50.IsFailure)
+	}
 	if f.Rate != nil && service.Group == calls.Own {
 		l.add(figure("rate", PerSecond, detail, 1), *f.Rate, false)
 	}
 	if period != experiment.PeriodDuring {
 		return
 	}
-	l.add(latency("max", detail, slowestResolution), milliseconds(f.Max.Time), f.Max.IsFailure)
+	if f.Max != nil {
+		l.add(latency("max", detail, slowestResolution), milliseconds(f.Max.Time), f.Max.IsFailure)
+	}
 	if s := f.Staleness; s != nil {
 		l.add(figure("staleness", Milliseconds, prominence, milliseconds(s.Resolution)), milliseconds(s.Time), s.IsLowerBound)
 	}

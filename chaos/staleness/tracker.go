@@ -117,19 +117,22 @@ func (t *Tracker) LatestLineTime() int64 {
 func (t *Tracker) Summary() Summary { return t.SummaryBetween(0, never) }
 
 // SummaryBetween is like Summary, but measures only the writes that were acknowledged from first until last.
-func (t *Tracker) SummaryBetween(first, last int64) Summary { return t.summarize(first, last, never) }
+func (t *Tracker) SummaryBetween(first, last int64) Summary {
+	return t.SummaryUntil(first, last, never)
+}
 
 // SummaryBefore is like SummaryBetween, but also ignores the responses after last. A fault that begins then can hold back earlier
 // writes, but that delay does not belong to the time before the fault.
 func (t *Tracker) SummaryBefore(first, last int64) Summary {
-	s := t.summarize(first, last, last)
+	s := t.SummaryUntil(first, last, last)
 	for _, p := range s.Places {
 		p.Pending = 0
 	}
 	return s
 }
 
-func (t *Tracker) summarize(first, last, lastResponse int64) Summary {
+// SummaryUntil is like SummaryBetween, but ignores the responses after lastResponse.
+func (t *Tracker) SummaryUntil(first, last, lastResponse int64) Summary {
 	received := func(all []observation) []observation {
 		return slices.DeleteFunc(slices.Clone(sortBySent(all)), func(o observation) bool { return o.received > lastResponse })
 	}
