@@ -9,7 +9,13 @@ type Measurement struct {
 	IsIncidental bool
 	// HasFloor is true if the tolerance rejects zero, so that a lower value may be worse.
 	HasFloor bool
+	// HasCeiling is true if the tolerance says that lower is better: its range begins at 0, and ends well above the value. A
+	// success rate of 99 in a range up to 100 has no ceiling.
+	HasCeiling bool
 }
+
+// nearlyFull is the part of a range above which a healthy value is unlikely to have a ceiling.
+const nearlyFull = 0.9
 
 // maxMeasurement keeps the sums and differences of measurements finite.
 const maxMeasurement = 1e100
@@ -37,6 +43,7 @@ func (a *Activity) MeasurementIn(result any) *Measurement {
 	value, isNumber := asNumber(parts[part])
 	if isNumber && math.Abs(value) < maxMeasurement && a.MayMeasure() && checkProbeOutputUsable(result, part, false) == nil {
 		m.Value = value
+		m.HasCeiling = a.hasRangeOnOutput() && !m.HasFloor && value < nearlyFull*a.Tolerance.High
 		return &m
 	}
 	return nil

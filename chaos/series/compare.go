@@ -1,12 +1,14 @@
 package series
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
 	"slices"
 
 	"github.com/posternhq/postern/chaos/estimate"
+	"github.com/posternhq/postern/chaos/measure"
 	"github.com/posternhq/postern/internal/evidence"
 )
 
@@ -93,7 +95,7 @@ func (s *Summary) compare(baseline *Series, named string, maxWorse *float64) {
 				baselineValue = ""
 			}
 			before, after := baseline.readings(baselineValue, row.Name), s.readings(value, row.Name)
-			isRequired := i == 0 || row.Prominence == asked
+			isRequired := i == 0 || row.Prominence == asked || row.isProgramsErrors()
 			if len(before) == 0 || len(after) == 0 {
 				if gate != nil && isRequired {
 					gate.Miss("Cannot tell: %s is missing in the baseline or in the new runs.", s.subject(row.Name, value))
@@ -105,9 +107,9 @@ func (s *Summary) compare(baseline *Series, named string, maxWorse *float64) {
 				// A failed request has no latency, and the figures of the errors cover it.
 				continue
 			}
-			d := differenceOf(row.Figure, value, before, after)
+			d := worseDifferenceOf(row.Figure, value, before, after, maxWorse)
 			if gate != nil && (isRequired || row.isHigherWorse()) {
-				d.Limit = new(max(math.Abs(d.Baseline)**maxWorse/100, d.Resolution))
+				d.Limit = new(d.limitAt(*maxWorse))
 				s.checkLimit(gate, d, isRequired, row.Name == named)
 			}
 			s.Differences = append(s.Differences, d)
@@ -129,6 +131,49 @@ func (s *Summary) requireProbesOf(baseline *Series, gate *evidence.Requirement) 
 			gate.Miss("Cannot tell: %q is missing in the new runs.", old.Name)
 		}
 	}
+}
+
+// worseDifferenceOf compares the highest readings of the runs. If a fall may be worse, it compares the lowest readings too, and
+// returns the difference that is further from passing. maxWorse may be nil.
+func worseDifferenceOf(f Figure, value string, before, after []Reading, maxWorse *float64) Difference {
+	highest := func(s measure.Spread) float64 { return s.Highest }
+	high := differenceOf(f, value, withValues(before, highest), withValues(after, highest))
+	if !mostMayFall(before) && !mostMayFall(after) {
+		return high
+	}
+	f.HasFloor = f.Unit == Unknown
+	lowest := func(s measure.Spread) float64 { return s.Lowest }
+	low := differenceOf(f, value, withValues(before, lowest), withValues(after, lowest))
+	percent := *cmp.Or(maxWorse, new(0.0))
+	if high.isHigherWorse() && low.Median >= low.Baseline-low.limitAt(percent) {
+		return high
+	}
+	severity := func(d Difference) int {
+		d.Limit = new(d.limitAt(percent))
+		return slices.Index([]evidence.Status{evidence.Observed, evidence.Missing, evidence.Failed}, d.statusOfLimit())
+	}
+	isLarger := !high.isHigherWorse() && math.Abs(low.Median-low.Baseline) > math.Abs(high.Median-high.Baseline)
+	if severity(low) > severity(high) || severity(low) == severity(high) && isLarger {
+		return low
+	}
+	return high
+}
+
+// mostMayFall reports whether a fall may be worse in most runs. Noise alone can make a single run dip.
+func mostMayFall(readings []Reading) bool {
+	return 2*len(slices.DeleteFunc(slices.Clone(readings), Reading.mayFallBeWorse)) < len(readings)
+}
+
+func withValues(readings []Reading, choose func(measure.Spread) float64) []Reading {
+	readings = slices.Clone(readings)
+	for i, r := range readings {
+		readings[i].Value = choose(r.spread())
+	}
+	return readings
+}
+
+func (d Difference) limitAt(percent float64) float64 {
+	return max(math.Abs(d.Baseline)*percent/100, d.Resolution)
 }
 
 func differenceOf(f Figure, value string, before, after []Reading) Difference {
@@ -200,8 +245,8 @@ func (s *Summary) checkLimit(gate *evidence.Requirement, d Difference, isRequire
 	case status == evidence.Failed && isNamed:
 		gate.Fail("Different from the baseline: %s.", found)
 	case status == evidence.Failed:
-		gate.Miss("Cannot tell which direction is worse: %s. If lower is better, begin the probe's range at 0; "+
-			"to fail on either change, name it with --figure.", found)
+		gate.Miss("Cannot tell which direction is worse: %s. If lower is better, give the probe a range from 0 "+
+			"to well above its values; to fail on either change, name it with --figure.", found)
 	case !isRequired:
 	case d.Interval == nil:
 		gate.Miss("%s", s.describe(d))

@@ -1,6 +1,7 @@
 package series
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strconv"
@@ -65,23 +66,40 @@ type Figure struct {
 	IsLatency bool `json:"latency,omitempty"`
 	// HasFloor is true for a measurement of the user that must not fall to zero, such as a throughput.
 	HasFloor bool `json:"has_floor,omitempty"`
+	// MayFallBeWorse is true for a measurement of the user, unless lower is known to be better.
+	MayFallBeWorse bool `json:"fall_may_be_worse,omitempty"`
+	// IsAtClient is true if the figure comes from the results of the user's program.
+	IsAtClient bool `json:"at_client,omitempty"`
 }
 
 // isHigherWorse reports whether the figure has a better direction. A rate rises with retries, but also with speed.
 func (f Figure) isHigherWorse() bool { return f.Unit != PerSecond && !f.HasFloor }
+
+func (f Figure) mayFallBeWorse() bool { return f.MayFallBeWorse || !f.isHigherWorse() }
+
+// isProgramsErrors reports whether the figure is the share of the program's requests that failed during the faults.
+func (f Figure) isProgramsErrors() bool {
+	return f.IsAtClient && f.Unit == Percent && f.Prominence > detail
+}
 
 // Reading is the value of a figure in one run.
 type Reading struct {
 	Figure
 	Value        float64 `json:"value"`
 	IsLowerBound bool    `json:"lower_bound,omitempty"`
+	// Spread is nil if Value is the only reading, or the only one that matters.
+	Spread *measure.Spread `json:"spread,omitempty"`
 }
+
+func (r Reading) spread() measure.Spread { return *cmp.Or(r.Spread, new(measure.SpreadOf(r.Value))) }
 
 // These are the resolutions of latencies, in milliseconds. The slowest request depends most on the machine.
 const (
 	medianResolution  = 5
 	slowestResolution = 100
 )
+
+const coarsestErrorResolution = 10
 
 // writesStopped names the longest time in which no node acknowledged a write.
 const writesStopped = "writes stopped"
@@ -94,23 +112,33 @@ func milliseconds[D ~int64](d D) float64 { return calls.Milliseconds(time.Durati
 // readingList holds one reading for each figure.
 type readingList []Reading
 
-// add adds a reading. If several faults have a reading of the same figure, the worst one counts.
 func (l *readingList) add(f Figure, value float64, isLowerBound bool) {
-	r := Reading{Figure: f, Value: value, IsLowerBound: isLowerBound}
-	if f.Unit != Unknown {
-		r.Value = math.Round(1000*value) / 1000
+	l.merge(Reading{Figure: f, Value: value, IsLowerBound: isLowerBound})
+}
+
+// merge adds a reading. If several faults or steps have a reading of the same figure, the worst one counts.
+func (l *readingList) merge(r Reading) {
+	if r.Unit != Unknown {
+		r.Value = math.Round(1000*r.Value) / 1000
 	}
-	i := slices.IndexFunc(*l, func(other Reading) bool { return other.Name == f.Name })
+	i := slices.IndexFunc(*l, func(other Reading) bool { return other.Name == r.Name })
 	if i < 0 {
 		*l = append(*l, r)
 		return
 	}
-	worst := &(*l)[i]
-	isLowerBound = isLowerBound || worst.IsLowerBound
-	if r.Value > worst.Value {
-		*worst = r
+	earlier := (*l)[i]
+	spread := earlier.spread().With(r.spread())
+	worst := spread.Worst(earlier.mayFallBeWorse())
+	if worst == earlier.Value {
+		r.Figure = earlier.Figure
 	}
-	worst.IsLowerBound = isLowerBound
+	r.Value = worst
+	r.IsLowerBound = r.IsLowerBound || earlier.IsLowerBound
+	r.MayFallBeWorse = earlier.MayFallBeWorse || r.Unit == Unknown && spread.Dips()
+	if r.Unit == Unknown || r.mayFallBeWorse() {
+		r.Spread = &spread
+	}
+	(*l)[i] = r
 }
 
 func figureOf(probe verdict.Probe) Figure {
@@ -119,6 +147,7 @@ func figureOf(probe verdict.Probe) Figure {
 	case p == nil:
 		f.Unit = Unknown
 		f.HasFloor = probe.Run.Measurement.HasFloor
+		f.MayFallBeWorse = probe.MayFallBeWorse
 		if probe.Run.Measurement.IsIncidental {
 			f.Prominence = ordinary
 		}
@@ -138,7 +167,7 @@ func readingsOf(probes []verdict.Probe, summary measure.Summary) []Reading {
 	var l readingList
 	for _, probe := range probes {
 		if probe.Value != nil {
-			l.add(figureOf(probe), *probe.Value, probe.Run.IsLowerBound())
+			l.merge(Reading{Figure: figureOf(probe), Value: *probe.Value, IsLowerBound: probe.Run.IsLowerBound(), Spread: probe.Spread})
 		}
 	}
 	for _, effect := range summary.Effects {
@@ -167,6 +196,7 @@ func (l *readingList) addRecovery(effect measure.Effect, service measure.Service
 		return
 	}
 	f := Figure{Name: service.Group + " recovery", Unit: Milliseconds, Resolution: max(milliseconds(r.Resolution), slowestResolution)}
+	f.IsAtClient = service.IsAtClient
 	isLowerBound := r.State == measure.NotRecovered
 	if r.State == measure.Recovered && effect.To != nil {
 		switch sinceEnd := time.Duration(effect.From + r.Time - *effect.To); {
@@ -182,7 +212,8 @@ func (l *readingList) addRecovery(effect measure.Effect, service measure.Service
 
 func (l *readingList) addPeriod(service measure.ServiceEffect, period experiment.Period, prominence Prominence) {
 	figure := func(name string, unit Unit, p Prominence, resolution float64) Figure {
-		return Figure{Name: service.Group + " " + name + " " + string(period), Unit: unit, Prominence: p, Resolution: resolution}
+		name = service.Group + " " + name + " " + string(period)
+		return Figure{Name: name, Unit: unit, Prominence: p, Resolution: resolution, IsAtClient: service.IsAtClient}
 	}
 	latency := func(name string, p Prominence, resolution float64) Figure {
 		f := figure(name, Milliseconds, p, resolution)
@@ -193,7 +224,12 @@ func (l *readingList) addPeriod(service measure.ServiceEffect, period experiment
 	if f.ErrorPercent == nil {
 		return
 	}
-	l.add(figure("errors", Percent, prominence, max(200/float64(f.Requests), 1)), *f.ErrorPercent, false)
+	twoRequests := max(200/float64(f.Requests), 1)
+	if service.IsAtClient {
+		// A program that hangs sends so few requests that any share of errors would be within the resolution.
+		twoRequests = min(twoRequests, coarsestErrorResolution)
+	}
+	l.add(figure("errors", Percent, prominence, twoRequests), *f.ErrorPercent, false)
 	if f.P50 != nil {
 		l.add(latency("p50", prominence, medianResolution), milliseconds(f.P50.Time), f.P50.IsFailure)
 	}

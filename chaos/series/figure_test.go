@@ -104,8 +104,8 @@ method:
 	run := NewRun(verdict.ComputeOutcome(e, journal, nil, verdict.Config{}), measure.Summary{})
 	want := []Reading{
 		Figure{Name: "time", Prominence: asked}.at(0.0004),
-		Figure{Name: "speed", Prominence: asked, HasFloor: true}.at(7),
-		Figure{Name: "count", Prominence: ordinary}.at(3),
+		Figure{Name: "speed", Prominence: asked, HasFloor: true, MayFallBeWorse: true}.at(7),
+		Figure{Name: "count", Prominence: ordinary, MayFallBeWorse: true}.at(3),
 	}
 	if !slices.Equal(run.Figures, want) || run.Status != evidence.Failed {
 		t.Errorf("got %+v, want a failed run with %+v", run, want)

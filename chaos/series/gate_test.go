@@ -3,6 +3,7 @@ package series
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,6 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/measure"
+	"github.com/posternhq/postern/chaos/runner"
+	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/internal/evidence"
 	"github.com/posternhq/postern/internal/file/textfile"
 )
@@ -167,5 +172,74 @@ func TestChartMarksLowerBounds(t *testing.T) {
 		if got := strings.Contains(s.Chart(s.Rows[0]).String(), "at least"); got != want {
 			t.Errorf("%+v: got the mark: %v", reading, got)
 		}
+	}
+}
+
+// runsReading returns a series whose hypothesis reads three values: before, during and after its fault.
+func runsReading(t *testing.T, tolerance, values string) *Series {
+	t.Helper()
+	v := strings.Fields(values)
+	e, problems := experiment.Parse(fmt.Appendf(nil, `title: t
+configuration: {v: "%s"}
+steady-state-hypothesis: {title: h, probes: [{type: probe, name: p, tolerance: %s, provider: {type: process, path: echo, arguments: ["${v}"]}}]}
+method: [{type: action, name: break, setting: v, provider: {type: process, path: echo, arguments: ["%s"]}}]
+rollbacks: [{type: action, name: mend, setting: v, provider: {type: process, path: echo, arguments: ["%s"]}}]
+`, v[0], tolerance, v[1], v[2]))
+	if len(problems) > 0 {
+		t.Fatal(problems)
+	}
+	journal, err := runner.Execute(t.Context(), runner.Config{Experiment: e})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return runsOf(NewRun(verdict.ComputeOutcome(e, journal, nil, verdict.Config{}), measure.Summary{}).Figures...)
+}
+
+func TestGateOnARepeatedProbe(t *testing.T) {
+	const passes, fails, cannotTell = evidence.Observed, evidence.Failed, evidence.Missing
+	between := func(low, high int) string {
+		return fmt.Sprintf("{type: range, target: stdout, range: [%d, %d]}", low, high)
+	}
+	for name, c := range map[string]struct {
+		tolerance, before, after, figure string
+		want                             evidence.Status
+		shown                            float64
+	}{
+		"a named success rate dips":      {between(50, 100), "100 99 100", "100 60 100", "p", fails, 60},
+		"an unnamed one dips":            {between(50, 100), "100 99 100", "100 60 100", "", cannotTell, 60},
+		"it stays":                       {between(50, 100), "100 99 100", "100 98 100", "p", passes, 98},
+		"its range begins at 0":          {between(0, 100), "100 99 100", "100 60 100", "p", fails, 60},
+		"it is always lower":             {between(0, 100), "99 99 99", "60 60 60", "", cannotTell, 60},
+		"it has no range":                {"0", "100 99 100", "100 60 100", "", cannotTell, 60},
+		"a throughput dips from 0":       {between(0, 9999), "100 99 100", "100 60 100", "", cannotTell, 100},
+		"a latency with a floor peaks":   {between(1, 900), "10 20 10", "10 300 10", "p", fails, 300},
+		"a cold start hides no peak":     {between(1, 900), "800 20 10", "800 300 10", "p", fails, 300},
+		"a latency peaks":                {between(0, 900), "10 20 10", "10 300 10", "", fails, 300},
+		"a latency improves":             {between(0, 900), "50 300 50", "10 20 10", "p", passes, 20},
+		"it improves after a cold start": {between(0, 900), "700 300 50", "700 20 10", "", passes, 20},
+	} {
+		got := runsReading(t, c.tolerance, c.after).SummarizeAgainst(runsReading(t, c.tolerance, c.before), c.figure, new(5.0))
+		if shown := got.Rows[0].Cells[0].Median; got.Evidence.Status() != c.want || shown != c.shown {
+			t.Errorf("%s: got %v with the value %g (%s), want %v with %g", name, got.Evidence.Status(), shown, got.Sentence, c.want, c.shown)
+		}
+	}
+}
+
+func TestProgramsFiguresComeFirst(t *testing.T) {
+	failures := Figure{Name: "own errors during", Unit: Percent, Prominence: ordinary, Resolution: 1, IsAtClient: true}
+	median := Figure{Name: "own p50 during", Unit: Milliseconds, Prominence: ordinary, Resolution: 5, IsAtClient: true}
+	election := Figure{Name: "writes recovery", Unit: Milliseconds, Prominence: failover}.at(9000)
+	for want, s := range map[string]*Series{
+		failures.Name: runsOf(election, median.at(900), failures.at(2)),
+		median.Name:   runsOf(election, median.at(900), failures.at(0)),
+		probe.Name:    runsOf(election, failures.at(50), probe.at(1)),
+	} {
+		if got := s.Summarize("").Rows[0].Name; got != want {
+			t.Errorf("the main figure is %q, want %q", got, want)
+		}
+	}
+	got := noisy(runsOf(probe.at(1), failures.at(10))).SummarizeAgainst(runsOf(probe.at(1), failures.at(10)), "", new(25.0))
+	if got.Evidence.Status() != evidence.Missing {
+		t.Errorf("with unclear failures, got %q, want no pass", got.Sentence)
 	}
 }

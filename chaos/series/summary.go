@@ -75,7 +75,7 @@ func (s *Series) Summarize(main string) *Summary {
 }
 
 func (s *Series) rowOf(f Figure) Row {
-	row := Row{Figure: Figure{Name: f.Name, Unit: f.Unit, IsLatency: f.IsLatency, HasFloor: f.HasFloor}}
+	row := Row{Figure: Figure{Name: f.Name, Unit: f.Unit, IsLatency: f.IsLatency, HasFloor: f.HasFloor, IsAtClient: f.IsAtClient}}
 	var resolutions []float64
 	for _, value := range s.Values {
 		readings := s.readings(value, f.Name)
@@ -109,9 +109,22 @@ func valuesOf(readings []Reading) (values []float64) {
 	return values
 }
 
-// compareInterest orders figures by their prominence, and then by how much they vary.
+// compareInterest orders figures by how closely they concern the user, by their prominence, and by how much they vary.
 func compareInterest(a, b Row) int {
-	return cmp.Or(cmp.Compare(a.Prominence, b.Prominence), cmp.Compare(a.variation(), b.variation()))
+	return cmp.Or(cmp.Compare(a.closeness(), b.closeness()), cmp.Compare(a.Prominence, b.Prominence), cmp.Compare(a.variation(), b.variation()))
+}
+
+// closeness ranks the probes above the failures of the user's program, and those above the program's other figures.
+func (r Row) closeness() int {
+	switch {
+	case r.Prominence == asked:
+		return 3
+	case r.isProgramsErrors() && slices.ContainsFunc(r.Cells, func(c Cell) bool { return c.Median > 0 }):
+		return 2
+	case r.IsAtClient && r.Prominence > detail:
+		return 1
+	}
+	return 0
 }
 
 // variation returns the factor between the highest and the lowest median, or between the only median and zero.

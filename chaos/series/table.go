@@ -14,7 +14,7 @@ func (s *Summary) ShownRows() (rows []Row) {
 		isNoticeable := slices.ContainsFunc(row.Cells, func(c Cell) bool {
 			return c.Max > row.Resolution || c.Max > 0 && row.Unit == Percent
 		})
-		if i == 0 || row.Prominence == asked || row.Name == writesStopped || isNoticeable {
+		if i == 0 || row.Prominence == asked || row.isProgramsErrors() || row.Name == writesStopped || isNoticeable {
 			rows = append(rows, row)
 		}
 	}

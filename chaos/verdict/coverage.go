@@ -97,7 +97,7 @@ func faultExposureRequirementText(j *runner.Journal, findings []Finding) string 
 		return effect + "none of your programs exits with an error"
 	case checked && len(faults) == 0:
 		return "The method's actions run, and a later check holds"
-	case slices.ContainsFunc(decisiveRuns(j), missedDuringFault):
+	case slices.ContainsFunc(runsByProbe(j), probeRuns.missedDuringFault):
 		return effect + "the checks hold over the whole run"
 	case covered > 0 && covered < len(faults):
 		return effect + "a check holds under some of them"

@@ -1,10 +1,13 @@
 package verdict
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/posternhq/postern/chaos/check"
+	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/measure"
 	"github.com/posternhq/postern/chaos/runner"
 	"github.com/posternhq/postern/internal/display/wording"
 )
@@ -17,7 +20,7 @@ const (
 	Measured Result = "measured"
 )
 
-// Probe is the result of one probe. For a probe that ran repeatedly, it is the first deviation, or else the highest of the
+// Probe is the result of one probe. For a probe that ran repeatedly, it is the first deviation, or else the worst of the
 // user's measurements since the first step, or else the last result.
 type Probe struct {
 	Name   string `json:"name"`
@@ -25,12 +28,23 @@ type Probe struct {
 	// Observed describes the probe's value and its tolerance.
 	Observed string `json:"observed"`
 	// Value is the result of a measurement, in milliseconds or percent, or in the unit of the user's program.
-	Value *float64    `json:"value,omitempty"`
-	Run   *runner.Run `json:"-"`
+	Value *float64 `json:"value,omitempty"`
+	// Spread is set if a measurement of the user has varied. MayFallBeWorse is false only if its tolerance says that lower is
+	// better, and its readings agree.
+	Spread         *measure.Spread `json:"spread,omitempty"`
+	MayFallBeWorse bool            `json:"-"`
+	Run            *runner.Run     `json:"-"`
 }
 
-// decisiveRuns returns one run of each probe of the hypothesis, and then the probes among the steps.
-func decisiveRuns(j *runner.Journal) (runs []*runner.Run) {
+// probeRuns holds the runs of one probe.
+type probeRuns struct {
+	// before is the run before the first step, or nil.
+	before *runner.Run
+	later  []*runner.Run
+}
+
+// runsByProbe returns the runs of each probe of the hypothesis, and then the probes among the steps.
+func runsByProbe(j *runner.Journal) (probes []probeRuns) {
 	states := j.SteadyStates
 	checks := slices.Concat([]*runner.HypothesisCheck{states.Before}, checksUnderFaults(j), []*runner.HypothesisCheck{states.Recovered})
 	for _, state := range checks {
@@ -38,35 +52,75 @@ func decisiveRuns(j *runner.Journal) (runs []*runner.Run) {
 			continue
 		}
 		for i, r := range state.Probes {
-			switch {
-			case i == len(runs):
-				runs = append(runs, r)
-			case hasDeviated(runs[i]):
-			case hasDeviated(r), !measuredMore(runs[i], r), states.Before != nil && slices.Contains(states.Before.Probes, runs[i]):
-				runs[i] = r
+			if i == len(probes) {
+				probes = append(probes, probeRuns{})
+			}
+			if state == states.Before {
+				probes[i].before = r
+			} else {
+				probes[i].later = append(probes[i].later, r)
 			}
 		}
 	}
 	for _, r := range slices.Concat(j.Run, j.Rollbacks) {
 		if isProbe(r) && (r.Tolerance() != nil || r.PosternProvider() != nil || r.Measurement != nil) {
-			runs = append(runs, r)
+			probes = append(probes, probeRuns{later: []*runner.Run{r}})
 		}
 	}
-	return runs
+	return probes
+}
+
+// decisive returns the run that stands for all runs of a probe, with the spread of its measurements.
+func (p probeRuns) decisive() (probe Probe) {
+	runs := p.later
+	if len(runs) == 0 {
+		runs = []*runner.Run{p.before}
+	}
+	probe.Run = runs[len(runs)-1]
+	if measured := slices.DeleteFunc(slices.Clone(runs), func(r *runner.Run) bool { return r.Measurement == nil }); len(measured) > 0 {
+		first := cmp.Or(cmp.Or(p.before, measured[0]).Measurement, measured[0].Measurement)
+		spread := spreadOf(first, measured)
+		if spread.Lowest < spread.Highest {
+			probe.Spread = &spread
+		}
+		probe.MayFallBeWorse = !first.HasCeiling || spread.Dips()
+		if probe.Run.Measurement != nil {
+			isWorst := func(r *runner.Run) bool { return r.Measurement.Value == spread.Worst(!first.HasCeiling) }
+			probe.Run = measured[slices.IndexFunc(measured, isWorst)]
+		}
+	}
+	if i := slices.IndexFunc(runs, hasDeviated); i >= 0 {
+		probe.Run = runs[i]
+	}
+	return probe
+}
+
+const coldStartFactor = 1.2
+
+func spreadOf(first *experiment.Measurement, measured []*runner.Run) measure.Spread {
+	last := measured[len(measured)-1].Measurement.Value
+	spread := measure.SpreadOf(last)
+	for _, r := range measured {
+		spread = spread.With(measure.SpreadOf(r.Measurement.Value))
+	}
+	// A first latency includes a cold start, after which every other reading would look like a dip. A first reading that later
+	// ones come close to is no such outlier.
+	spread.Calm = first.Value
+	if first.Value > coldStartFactor*spread.Highest || first.HasCeiling {
+		spread.Calm = min(first.Value, last)
+	}
+	return spread
 }
 
 func hasDeviated(r *runner.Run) bool { return r.ToleranceMet != nil && !*r.ToleranceMet }
 
-func measuredMore(a, b *runner.Run) bool {
-	return a.Measurement != nil && b.Measurement != nil && a.Measurement.Value > b.Measurement.Value
-}
-
-func missedDuringFault(r *runner.Run) bool { return r.MissedDuring != nil }
+func (p probeRuns) missedDuringFault() bool { return p.decisive().Run.MissedDuring != nil }
 
 // addProbes lists the probes, and adds a sentence for each probe whose pass hides the effect of a fault.
 func (o *Outcome) addProbes(j *runner.Journal, guarantees []check.Verdict, traffic trafficVerdict) {
-	for _, r := range decisiveRuns(j) {
-		probe := probeOf(r, guarantees)
+	for _, runs := range runsByProbe(j) {
+		probe := runs.decisive().judged(guarantees)
+		r := probe.Run
 		if len(traffic.findings) > 0 && probe.Result == Held && slices.Contains(trafficProbes(j), r) {
 			// The edges may have missed errors or delays.
 			probe.Result = NotChecked
@@ -79,8 +133,12 @@ func (o *Outcome) addProbes(j *runner.Journal, guarantees []check.Verdict, traff
 	}
 }
 
-func probeOf(r *runner.Run, guarantees []check.Verdict) Probe {
-	probe := Probe{Name: r.Name(), Result: Held, Observed: DescribeObserved(r), Run: r}
+// judged completes a probe from its Run.
+func (probe Probe) judged(guarantees []check.Verdict) Probe {
+	r := probe.Run
+	probe.Name = r.Name()
+	probe.Result = Held
+	probe.Observed = DescribeObserved(r)
 	p := r.PosternProvider()
 	if value, isNumber := r.Output.(float64); isNumber && p != nil {
 		probe.Value = &value
@@ -113,7 +171,7 @@ func probeOf(r *runner.Run, guarantees []check.Verdict) Probe {
 		}
 	case p.IsMeasurement():
 		probe.Observed += "; the tolerance is " + DescribeExpected(r)
-		if missedDuringFault(r) {
+		if r.MissedDuring != nil {
 			probe.Result = HeldOnlyOverall
 		}
 	}

@@ -28,7 +28,8 @@ func addSimulationDoubts(result *evidence.Result, j *runner.Journal) {
 		f := d.PosternProvider().Fault
 		return f.Kind == fault.Link && f.Effect == fault.Rate
 	})
-	for _, r := range decisiveRuns(j) {
+	for _, runs := range runsByProbe(j) {
+		r := runs.decisive().Run
 		p := r.PosternProvider()
 		value, isNumber := r.Output.(float64)
 		if p == nil || !isNumber || p.IsErrorRate() || hasDeviated(r) || p.CallRecovery && value == 0 {
