@@ -34,6 +34,7 @@ import (
 	"github.com/posternhq/postern/chaos/userprogram"
 	"github.com/posternhq/postern/chaos/usertraffic"
 	"github.com/posternhq/postern/chaos/verdict"
+	"github.com/posternhq/postern/controlplane/api/awshttp"
 	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/internal/channel"
 	"github.com/posternhq/postern/internal/evidence"
@@ -397,7 +398,8 @@ func StartTemporaryCluster(
 	if layout.Settings == nil {
 		layout.Settings = load.TemporaryClusterSettings()
 	}
-	supervisor, err := processes.NewSupervisor(processes.SupervisorConfig{Binary: binary, Dir: dir, Layout: layout})
+	cfg := processes.SupervisorConfig{Binary: binary, Dir: dir, Layout: layout, FaultRoutes: awshttp.ForSupervisor}
+	supervisor, err := processes.NewSupervisor(cfg)
 	if err != nil {
 		return nil, err
 	}

@@ -1,7 +1,9 @@
 package chaos
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"path/filepath"
 	"slices"
@@ -96,6 +98,7 @@ func TestFaults(t *testing.T) {
 	})
 	t.Run("load after a fault", func(t *testing.T) { awaitsEdges(t, cluster) })
 	t.Run("a power failure ends early", func(t *testing.T) { restartsAfterLapse(t, cluster) })
+	t.Run("a test kills all nodes", func(t *testing.T) { killsAllNodesOverHTTP(t, cluster) })
 	tried := map[string]bool{}
 	for i, f := range threatened {
 		kind, _, _ := strings.Cut(f.fault, " ")
@@ -214,5 +217,33 @@ func restartsAfterLapse(t *testing.T, cluster string) {
 	}
 	if hasDeadNode() {
 		t.Error("the node was not restarted")
+	}
+}
+
+// killsAllNodesOverHTTP uses a client that keeps its connection to a node, as most clients do.
+func killsAllNodesOverHTTP(t *testing.T, dir string) {
+	cluster, err := processes.Find(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, call := range []struct{ method, path, body string }{
+		{"GET", "/restapis", ""},
+		{"POST", "/_postern/faults", `{"fault": "process nodes kill"}`},
+		{"DELETE", "/_postern/faults", ""},
+		{"POST", "/_postern/wait", ""},
+	} {
+		url := "http://" + cluster.State.Addresses.API + call.path
+		request, err := http.NewRequestWithContext(t.Context(), call.method, url, strings.NewReader(call.body))
+		if err != nil {
+			t.Fatal(err)
+		}
+		response, err := http.DefaultClient.Do(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		body, err := io.ReadAll(response.Body)
+		if err := errors.Join(err, response.Body.Close()); err != nil || response.StatusCode != http.StatusOK {
+			t.Fatalf("%v: got %s, %s and the error %v, want 200", call, response.Status, body, err)
+		}
 	}
 }

@@ -14,6 +14,8 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/liveness"
+	"github.com/posternhq/postern/internal/sched"
 	"github.com/posternhq/postern/internal/supervision"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
@@ -84,6 +86,12 @@ func (c Cluster) Add(ctx context.Context, wanted fault.Fault, lasts time.Duratio
 // MaxDuration is the longest duration of a fault.
 const MaxDuration = 10 * 365 * 24 * time.Hour
 
+const (
+	// statusPatience is how long List waits for the nodes while the supervisor has faults.
+	statusPatience = 5 * time.Second
+	retryInterval  = 100 * time.Millisecond
+)
+
 // List returns the active faults.
 func (c Cluster) List(ctx context.Context) ([]Active, error) {
 	var supervised struct{ Faults []Active }
@@ -92,9 +100,14 @@ func (c Cluster) List(ctx context.Context) ([]Active, error) {
 			return nil, err
 		}
 	}
-	// Status works without a leader, which a fault may have removed.
+	if len(supervised.Faults) > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, statusPatience)
+		defer cancel()
+	}
+	// Status works without a leader, which a fault may have removed. The supervisor's faults can also have stopped all nodes.
 	status, err := c.Admin.Status(ctx, &adminv1.StatusRequest{})
-	if err != nil {
+	if err != nil && (len(supervised.Faults) == 0 || !liveness.IsUnavailable(err)) {
 		return nil, err
 	}
 	all := append([]Active{}, supervised.Faults...)
@@ -119,7 +132,13 @@ func (c Cluster) Clear(ctx context.Context, ids ...string) (Cleared, error) {
 			return result, err
 		}
 	}
-	response, err := c.Admin.ClearDnsFaults(ctx, &adminv1.ClearDnsFaultsRequest{Ids: ids, All: all})
+	request := &adminv1.ClearDnsFaultsRequest{Ids: ids, All: all}
+	response, err := c.Admin.ClearDnsFaults(ctx, request)
+	// Nodes that the supervisor has just restarted need a moment to elect a leader.
+	deadline := time.Now().Add(c.Patience)
+	for len(result.Cleared) > 0 && liveness.IsUnavailable(err) && time.Now().Before(deadline) && sched.Sleep(ctx, retryInterval) {
+		response, err = c.Admin.ClearDnsFaults(ctx, request)
+	}
 	for _, f := range response.GetCleared() {
 		result.Cleared = append(result.Cleared, Active{ID: f.GetId(), Fault: fault.Words(f)})
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"net"
 	"slices"
@@ -25,9 +26,11 @@ type apiBalancer struct {
 	// nodes lists the nodes that may be asked, in order of preference.
 	nodes func() []*member
 	// proxy is the address that serves CONNECT requests.
-	proxy  string
-	timing liveness.Source
-	log    *slog.Logger
+	proxy string
+	// faultRoutes is the address that serves the requests for faults.
+	faultRoutes string
+	timing      liveness.Source
+	log         *slog.Logger
 
 	mu     sync.Mutex
 	health map[*member]nodeHealth
@@ -38,18 +41,20 @@ type apiBalancer struct {
 const (
 	// firstReadTimeout is how long a client may take to send its first bytes.
 	firstReadTimeout = 2 * time.Minute
+	firstReadBytes   = 4 << 10
 	// nodeConnectTimeout is how long a client's connection waits for a reachable node.
 	nodeConnectTimeout = 5 * time.Second
 )
 
-func newAPIBalancer(nodes func() []*member, proxy string, timing liveness.Source, log *slog.Logger) *apiBalancer {
+func newAPIBalancer(nodes func() []*member, proxy, faultRoutes string, timing liveness.Source, log *slog.Logger) *apiBalancer {
 	return &apiBalancer{
-		nodes:  nodes,
-		proxy:  proxy,
-		log:    log,
-		health: map[*member]nodeHealth{},
-		conns:  map[*member]map[net.Conn]struct{}{},
-		timing: timing,
+		nodes:       nodes,
+		proxy:       proxy,
+		faultRoutes: faultRoutes,
+		log:         log,
+		health:      map[*member]nodeHealth{},
+		conns:       map[*member]map[net.Conn]struct{}{},
+		timing:      timing,
 	}
 }
 
@@ -80,30 +85,49 @@ func (f *apiBalancer) serveClient(ctx context.Context, client net.Conn) {
 	defer client.Close()
 	defer context.AfterFunc(ctx, func() { _ = client.Close() })()
 	_ = client.SetReadDeadline(time.Now().Add(firstReadTimeout))
-	words := make([]byte, 4<<10)
+	words := make([]byte, firstReadBytes)
 	n, err := client.Read(words)
 	if err != nil {
 		return
 	}
 	_ = client.SetReadDeadline(time.Time{})
 	words = words[:n]
-	var to net.Conn
-	var node *member
 	if bytes.HasPrefix(words, []byte("CONNECT ")) {
-		to, err = dialBackend(ctx, f.proxy)
-	} else {
-		to, node, err = f.dialNodeWithRetries(ctx)
+		f.relayToAddress(ctx, client, f.proxy, words)
+		return
 	}
+	if !faultRequest().Match(words) {
+		words = f.relayToNode(ctx, client, words)
+	}
+	if words != nil {
+		f.relayToAddress(ctx, client, f.faultRoutes, words)
+	}
+}
+
+// relayToNode passes a client to the best node. It returns like relayUntilFaultRequest.
+func (f *apiBalancer) relayToNode(ctx context.Context, client net.Conn, first []byte) (request []byte) {
+	to, node, err := f.dialNodeWithRetries(ctx)
 	if err != nil {
 		f.log.Debug("no node for a client", "error", err)
-		return
+		return nil
 	}
 	defer to.Close()
 	defer f.trackConn(node, to)()
-	if _, err := to.Write(words); err != nil {
+	if isHTTP2 := bytes.HasPrefix(first, []byte("PRI ")); isHTTP2 {
+		relay.Both(client, io.MultiReader(bytes.NewReader(first), client), to, 0)
+		return nil
+	}
+	return relayUntilFaultRequest(client, to, first)
+}
+
+func (f *apiBalancer) relayToAddress(ctx context.Context, client net.Conn, address string, first []byte) {
+	to, err := dialBackend(ctx, address)
+	if err != nil {
+		f.log.Debug("no server for a client", "error", err)
 		return
 	}
-	relay.Both(client, client, to, 0)
+	defer to.Close()
+	relay.Both(client, io.MultiReader(bytes.NewReader(first), client), to, 0)
 }
 
 func dialBackend(ctx context.Context, address string) (net.Conn, error) {
@@ -168,9 +192,6 @@ func (f *apiBalancer) isHealthy(n *member) bool {
 // trackConn registers a client's connection to a node, so that it can be closed if the node becomes unhealthy.
 // The returned function unregisters it.
 func (f *apiBalancer) trackConn(n *member, conn net.Conn) (done func()) {
-	if n == nil {
-		return func() {}
-	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.conns[n] == nil {

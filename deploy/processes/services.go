@@ -56,6 +56,10 @@ func (s *Supervisor) startServices(ctx context.Context, services *errgroup.Group
 	if err != nil {
 		return err
 	}
+	faultRoutes, err := listen("127.0.0.1:0")
+	if err != nil {
+		return err
+	}
 	s.state.Control.Address = commands.Addr().String()
 	proxy, closeProxy, err := s.startProxy(ctx, s.state.bindAddress(a.Proxy))
 	if err != nil {
@@ -74,12 +78,14 @@ func (s *Supervisor) startServices(ctx context.Context, services *errgroup.Group
 		s.functions = functions.URL()
 		services.Go(func() error { return functions.Run(ctx) })
 	}
-	s.balancer = newAPIBalancer(s.listNodes, a.Proxy, s.timing, s.log)
+	s.balancer = newAPIBalancer(s.listNodes, a.Proxy, faultRoutes.Addr().String(), s.timing, s.log)
 	health := debughttp.New(debughttp.Config{Listener: admin, Gatherer: gatherer{s}, Ready: s.checkReady})
 	s.faults = s.newFaults()
 	services.Go(func() error { return s.faults.Run(ctx) })
 	control := controlServer(s.controlHandler(s.state.Control.Secret))
 	services.Go(func() error { return s.balancer.run(ctx, api) })
+	self := newClient(s.cfg.Dir, &State{PID: os.Getpid(), Control: s.state.Control})
+	services.Go(func() error { return s.serveFaultRoutes(ctx, faultRoutes, self) })
 	services.Go(func() error { return health.Run(ctx) })
 	services.Go(func() error {
 		defer closeProxy()

@@ -33,8 +33,9 @@ type SupervisorConfig struct {
 	// Binary is the postern binary that the members run.
 	Binary string
 	// Dir is the folder of the cluster.
-	Dir    string
-	Layout Layout
+	Dir         string
+	Layout      Layout
+	FaultRoutes FaultRoutes
 }
 
 // Supervisor runs the members of one cluster as processes, and changes them on command. It also provides

@@ -6,6 +6,7 @@ import (
 	"context"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/controlplane/api/awshttp"
 	"github.com/posternhq/postern/deploy/processes"
 )
 
@@ -46,7 +47,7 @@ Examples:
 type superviseCmd struct{}
 
 func (superviseCmd) Run(ctx context.Context, g *cli.Globals) error {
-	return processes.Supervise(ctx, g.Stdin, g.Stdout)
+	return processes.Supervise(ctx, g.Stdin, g.Stdout, awshttp.ForSupervisor)
 }
 
 type downCmd struct{ cli.Processes }

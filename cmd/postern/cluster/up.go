@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/controlplane/api/awshttp"
 	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/deploy/setup"
 	"github.com/posternhq/postern/dnsprop"
@@ -179,6 +180,7 @@ func (c *upCmd) runInForeground(ctx context.Context, g *cli.Globals, cfg process
 		readyFile = cfg.Layout.ReadyFile
 		cfg.Layout.ReadyFile = ""
 	}
+	cfg.FaultRoutes = awshttp.ForSupervisor
 	s, err := processes.NewSupervisor(cfg)
 	if err != nil {
 		return cli.Misused(err)

@@ -4,16 +4,39 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"sync"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/posternhq/postern/controlplane/api/labhttp"
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/internal/supervision"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
 
 // ownSigningName is the service name with which clients sign requests for Postern's own operations.
 const ownSigningName = "postern"
+
+// ForSupervisor returns the handler with which the supervisor of a local cluster serves the routes for faults.
+func ForSupervisor(nodes grpc.ClientConnInterface, supervisor supervision.Caller) http.Handler {
+	// A Gateway is costly to create, and most clusters never get such a request.
+	gateway := sync.OnceValues(func() (*Gateway, error) {
+		return New(Config{Conn: nodes, Lab: &labhttp.Routes{Supervisor: supervisor}})
+	})
+	routes := http.NewServeMux()
+	serve := func(w http.ResponseWriter, r *http.Request) {
+		g, err := gateway()
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+			return
+		}
+		g.ServeHTTP(w, r)
+	}
+	routes.HandleFunc(labhttp.FaultsPath, serve)
+	routes.HandleFunc(labhttp.FaultsPath+"/", serve)
+	return routes
+}
 
 // serveLabRoute authenticates a request to one of the routes of package labhttp, and serves it.
 func (g *Gateway) serveLabRoute(w http.ResponseWriter, r *http.Request, c *callInfo) {

@@ -26,7 +26,7 @@ import (
 // These are the paths of the routes.
 const (
 	waitPath    = "/_postern/wait"
-	faultsPath  = "/_postern/faults"
+	FaultsPath  = "/_postern/faults"
 	clockPath   = "/_postern/dns/clock"
 	advancePath = "/_postern/dns/advance"
 )
@@ -47,8 +47,8 @@ type Response struct {
 
 // Has reports whether a path belongs to one of the routes.
 func Has(path string) bool {
-	return path == waitPath || path == faultsPath || path == clockPath || path == advancePath ||
-		strings.HasPrefix(path, faultsPath+"/")
+	return path == waitPath || path == FaultsPath || path == clockPath || path == advancePath ||
+		strings.HasPrefix(path, FaultsPath+"/")
 }
 
 // call is one request to a route.
@@ -71,11 +71,11 @@ func (routes *Routes) Serve(r *http.Request, body []byte, conn grpc.ClientConnIn
 	switch r.Method + " " + r.URL.Path {
 	case "POST " + waitPath:
 		return c.wait(ctx)
-	case "GET " + faultsPath:
+	case "GET " + FaultsPath:
 		return c.listFaults(ctx)
-	case "POST " + faultsPath:
+	case "POST " + FaultsPath:
 		return c.addFault(ctx)
-	case "DELETE " + faultsPath:
+	case "DELETE " + FaultsPath:
 		return c.clearFaults(ctx)
 	case "GET " + clockPath:
 		return c.clock(ctx)
@@ -84,11 +84,11 @@ func (routes *Routes) Serve(r *http.Request, body []byte, conn grpc.ClientConnIn
 	case "POST " + advancePath:
 		return c.advance(ctx)
 	}
-	if id, ok := strings.CutPrefix(r.URL.Path, faultsPath+"/"); ok && id != "" && r.Method == http.MethodDelete {
+	if id, ok := strings.CutPrefix(r.URL.Path, FaultsPath+"/"); ok && id != "" && r.Method == http.MethodDelete {
 		return c.clearFaults(ctx, id)
 	}
 	return Response{}, apierr.NotFound("%.20s %.80s is not a route. The routes are POST %s; GET, POST and DELETE %s; DELETE %[4]s/ID; "+
-		"GET and POST %s; and POST %s", r.Method, r.URL.Path, waitPath, faultsPath, clockPath, advancePath)
+		"GET and POST %s; and POST %s", r.Method, r.URL.Path, waitPath, FaultsPath, clockPath, advancePath)
 }
 
 // decode reads the request's arguments. An empty body means no arguments. An unknown key is an error, because a
