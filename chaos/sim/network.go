@@ -153,6 +153,8 @@ type conn struct {
 	// blocked contains the messages that a black hole blocks. TCP retransmits them when the fault ends.
 	blocked []blockedMessage
 	closed  bool
+	// isDatagram is true for an exchange over UDP, whose sender has drawn its losses already.
+	isDatagram bool
 	// onReset contains the functions that notify each end of a reset.
 	onReset [2]func()
 }
@@ -198,6 +200,9 @@ func (c *conn) send(from, bytes int, deliver func()) {
 		return
 	}
 	l := c.net.faultsBetween(c.ends[from].name, c.ends[1-from].name)
+	if c.isDatagram {
+		l.loss = 0
+	}
 	isDropped := l.blackhole || c.net.hitsFirewall(c.ends[0].name, c.ends[1].name)
 	if isDropped || slices.ContainsFunc(c.blocked, func(p blockedMessage) bool { return p.from == from }) {
 		c.net.countLinkHit(l.from, l.to, fault.Blackhole)

@@ -165,7 +165,13 @@ func (t *transport) EnterVPC(ctx context.Context, admin adminv1.AdminClient, vpc
 // Locate implements load.Transport. It returns one address, because Get chooses among the edges of all zones.
 func (t *transport) Locate(ctx context.Context, host string) ([]string, error) {
 	servers := slices.DeleteFunc(slices.Clone(t.members), func(m *member) bool { return m.role != fault.DNSServer })
-	ask := func(ctx context.Context, m *member) (message.Reply, error) { return t.query(ctx, m, t.vpc, host) }
+	ask := func(ctx context.Context, m *member) (message.Reply, error) {
+		// The client also needs the answer to its query for IPv6 addresses.
+		if t.losesQuery(ctx, m) {
+			return message.Reply{}, errNoAnswer
+		}
+		return t.query(ctx, m, t.vpc, host)
+	}
 	reply, err := vpcclient.AskServers(ctx, t.clients, vpcclient.ResolverRetryTimeout, servers, ask)
 	if err != nil {
 		return nil, err
@@ -178,8 +184,20 @@ func (t *transport) Locate(ctx context.Context, host string) ([]string, error) {
 	return nil, fmt.Errorf("resolve %s: the answer is %s", host, dns.RcodeToString[reply.Rcode])
 }
 
-// query sends a DNS query over TCP.
+// losesQuery draws whether a DNS query or its answer is lost. If so, it waits until the client gives up.
+func (t *transport) losesQuery(ctx context.Context, m *member) bool {
+	isLost := t.network.dropsDatagram(t.clients.name, m.name) || t.network.dropsDatagram(m.name, t.clients.name)
+	if isLost {
+		t.clients.Wait(ctx, sched.Forever)
+	}
+	return isLost
+}
+
+// query sends a DNS query over UDP.
 func (t *transport) query(ctx context.Context, m *member, place, name string) (reply message.Reply, err error) {
+	if t.losesQuery(ctx, m) {
+		return reply, errNoAnswer
+	}
 	err = t.exchange(ctx, m, dnsQuery, func(ctx context.Context) {
 		// A query waits in the socket of a server that is starting.
 		m.dns.p.Wait(ctx, sched.Forever, m.dns.receiver.Started())
@@ -199,6 +217,7 @@ func (t *transport) exchange(ctx context.Context, m *member, sizes messageSizes,
 		t.clients.Wait(ctx, minLatency)
 		return errUnreachable
 	}
+	link.isDatagram = m.role == fault.DNSServer
 	return t.roundTrip(ctx, link, sizes, serve)
 }
 
@@ -253,10 +272,6 @@ func (t *transport) Resolve(ctx context.Context, address, name string) history.L
 	ctx, cancel := sched.WithTimeout(ctx, t.clients, queryTimeout, nil)
 	defer cancel()
 	server, place, _ := strings.Cut(address, "/")
-	if t.network.dropsDatagram(t.clients.name, server) || t.network.dropsDatagram(server, t.clients.name) {
-		t.clients.Wait(ctx, sched.Forever)
-		return history.Line{Target: server, Outcome: history.Failed, Error: errNoAnswer.Error()}
-	}
 	reply, err := t.query(ctx, t.byName[server], place, name)
 	if err != nil {
 		return history.Line{Target: server, Outcome: history.Failed, Error: err.Error()}

@@ -43,6 +43,7 @@ var calibrations = []calibration{
 	// With half of this delay, the slowdown would be just at the 100 ms from which it counts toward the recovery.
 	{fault: "links nodes nodes delay 100ms", known: known(writes, median, 200, 600)},
 	{fault: "links clients edges loss 15%"},
+	{fault: "links clients dns loss 30%"},
 	{fault: "links clients dns duplicate 50%"},
 	{fault: "links clients dns reorder 20%"},
 	{fault: "links clients edges corrupt 100%"},

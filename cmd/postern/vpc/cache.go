@@ -10,6 +10,7 @@ import (
 
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/dnsprop/client"
+	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/vpc/vpcclient"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
@@ -43,6 +44,8 @@ const clockPatience = time.Second
 // continues at its last speed.
 type clusterClock struct {
 	admin adminv1.AdminClient
+	// breaker keeps a hung control plane from delaying every lookup.
+	breaker liveness.Breaker
 
 	mu  sync.Mutex
 	dns time.Time
@@ -69,10 +72,8 @@ func (c *clusterClock) read(ctx context.Context) (profile string, err error) {
 }
 
 func (c *clusterClock) now(ctx context.Context) (time.Time, float64) {
-	ctx, cancel := context.WithTimeout(ctx, clockPatience)
-	defer cancel()
 	// After an error, the clock continues at its last speed.
-	_, _ = c.read(ctx)
+	_, _ = liveness.Ask(ctx, &c.breaker, clockPatience, c.read)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.dns.Add(time.Duration(float64(time.Since(c.asked)) * c.speed)), c.speed

@@ -33,6 +33,9 @@ type execCmd struct {
 	DNSPort       uint16     `name:"dns-port" help:"Port of the resolvers, if it is not the one that they registered with the cluster." placeholder:"PORT"`
 	Account       string     `default:"123456789012" help:"Account of an onprem client."`
 	Region        cli.Region `default:"us-west-2" help:"Region of an onprem client."`
+
+	// isMeasured is true for the programs of the chaos commands.
+	isMeasured bool
 }
 
 // Help is shown by `postern vpc exec --help`.

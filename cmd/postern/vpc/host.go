@@ -56,6 +56,7 @@ func Entrance(g *cli.Globals, api cli.Client) userprogram.Enter {
 			ActivityLog:   p.ActivityLog,
 			Account:       envelope.DefaultAccount,
 			Region:        envelope.DefaultRegion,
+			isMeasured:    true,
 		}
 		redirected := *g
 		redirected.Output = "text"
@@ -64,8 +65,6 @@ func Entrance(g *cli.Globals, api cli.Client) userprogram.Enter {
 		if err != nil {
 			return nil, err
 		}
-		// These programs end with the thread that has started them.
-		h.connections.KeepParent = true
 		return h, nil
 	}
 }
@@ -161,16 +160,17 @@ func (h *host) register(ctx context.Context, g *cli.Globals, admin adminv1.Admin
 func (h *host) startProxy(ctx context.Context, g *cli.Globals, admin adminv1.AdminClient) (err error) {
 	c := h.flags
 	config := vpcclient.Config{
-		Network:  netx.Host(),
-		Addr:     "127.0.0.1:0",
-		Resolve:  h.placer.Place,
-		Default:  h.where.String(),
-		Cache:    h.cache,
-		Logger:   g.Logger(slog.LevelWarn),
-		Failed:   g.Complain,
-		Flows:    flow.NewReporter(admin),
-		IsExempt: vpcserver.Exemptions(c.API),
-		IsAPI:    func(to netip.AddrPort) bool { return vpcserver.IsAPI(c.API, to) },
+		Network:    netx.Host(),
+		Addr:       "127.0.0.1:0",
+		Resolve:    h.placer.Place,
+		Default:    h.where.String(),
+		Cache:      h.cache,
+		IsMeasured: c.isMeasured,
+		Logger:     g.Logger(slog.LevelWarn),
+		Failed:     g.Complain,
+		Flows:      flow.NewReporter(admin),
+		IsExempt:   vpcserver.Exemptions(c.API),
+		IsAPI:      func(to netip.AddrPort) bool { return vpcserver.IsAPI(c.API, to) },
 	}
 	if c.ActivityLog != "" {
 		file, err := os.OpenFile(c.ActivityLog, os.O_WRONLY|os.O_APPEND, 0)
@@ -195,6 +195,8 @@ func (h *host) startProxy(ctx context.Context, g *cli.Globals, admin adminv1.Adm
 	})
 	h.cleanups = append(h.cleanups, config.Flows.Start(ctx), stopProxy, stop)
 	h.connections = h.proxy.Intercept(ctx, h.where)
+	// Measured programs end with the thread that has started them.
+	h.connections.KeepParent = c.isMeasured
 	return nil
 }
 

@@ -158,8 +158,6 @@ func (n *network) withProxy(ctx context.Context, proxy *vpcclient.Proxy, warn fu
 
 // trustEnvironment returns the environment that makes a function trust the cluster.
 func (n *network) trustEnvironment() []string {
-	// use-vc makes the C library send DNS queries over TCP. Queries are redirected, and over UDP some
-	// resolvers accept an answer only from the address that they asked.
 	return append(n.trust.Environment(nil, ""), vpcclient.ResolverVariable(nil))
 }
 

@@ -3,11 +3,8 @@ package vpcclient
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"net/netip"
-
-	"golang.org/x/net/dns/dnsmessage"
 
 	"github.com/posternhq/postern/internal/netx"
 )
@@ -31,47 +28,6 @@ func (p *Placement) Dial(ctx context.Context, network, address string) (net.Conn
 		return p.Via.Dial(ctx, "tcp", target.String(), options...)
 	}
 	return netx.Host().Dial(ctx, network, target.String(), options...)
-}
-
-// Lookup returns the IPv4 addresses of a name, in the order of the answer. Like a program under vpc exec, it sends one query
-// over TCP, and has no cache.
-func (p *Placement) Lookup(ctx context.Context, host string) ([]netip.Addr, error) {
-	name, err := dnsmessage.NewName(normalizeName(host) + ".")
-	if err != nil {
-		return nil, err
-	}
-	m := dnsmessage.Message{
-		Header:    dnsmessage.Header{ID: uint16(rand.Uint32()), RecursionDesired: true},
-		Questions: []dnsmessage.Question{{Name: name, Type: dnsmessage.TypeA, Class: dnsmessage.ClassINET}},
-	}
-	query, err := m.Pack()
-	if err != nil {
-		return nil, err
-	}
-	via := p.Via
-	if via == nil {
-		via = netx.Host()
-	}
-	response, err := p.queryResolver(ctx, via, "tcp", ResolverRetryTimeout, query)
-	if err == nil {
-		err = m.Unpack(response)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("resolve %s: %w", host, err)
-	}
-	var addresses []netip.Addr
-	for _, answer := range m.Answers {
-		if record, ok := answer.Body.(*dnsmessage.AResource); ok {
-			addresses = append(addresses, netip.AddrFrom4(record.A))
-		}
-	}
-	switch {
-	case len(addresses) > 0:
-		return addresses, nil
-	case m.RCode == dnsmessage.RCodeServerFailure:
-		return nil, fmt.Errorf("resolve %s: the answer is SERVFAIL", host)
-	}
-	return nil, fmt.Errorf("resolve %s: no such host", host)
 }
 
 // Simulates reports whether Dial would reach a part of the simulated network at an address, and no unrelated server.

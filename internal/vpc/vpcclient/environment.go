@@ -58,12 +58,6 @@ func (t *Trust) Environment(base []string, proxy string) []string {
 	return append(env, vars...)
 }
 
-// ResolverVariable returns the variable that makes the resolver libraries of an intercepted program query over TCP.
-// Over UDP, some libraries accept an answer only from the address that they queried.
-func ResolverVariable(base []string) string {
-	return "RES_OPTIONS=" + appendOptions(lookupVariable(base, "RES_OPTIONS"), "use-vc")
-}
-
 // variables is an environment, as NAME=VALUE strings.
 type variables []string
 

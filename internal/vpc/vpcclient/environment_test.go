@@ -177,3 +177,11 @@ func TestQuoted(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyStrictResolversUseTCP(t *testing.T) {
+	for libc, want := range map[string]string{"glibc 2.34\n": "usevc", "glibc 2.41\n": "usevc", "glibc 2.31\n": "use-vc", "": "use-vc"} {
+		if got := resolverOption(libc); got != want {
+			t.Errorf("%q: got %s, want %s", libc, got, want)
+		}
+	}
+}

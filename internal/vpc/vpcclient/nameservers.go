@@ -72,7 +72,8 @@ func (n *nameservers) shouldRedirect(a netip.Addr) (bool, error) {
 	if isSystemNameserver(a) {
 		return true, nil
 	}
-	if !a.IsPrivate() || n.isService != nil {
+	// Go connects to port 53 of each address of a name, merely to sort the addresses.
+	if !a.IsPrivate() || n.isService != nil || n.proxy.origins.isOfAPI(a) {
 		return false, nil
 	}
 	place, err := n.proxy.placementSince(n.ctx, n.where, time.Now().Add(-placementMaxAge))

@@ -32,6 +32,8 @@ type Config struct {
 	// Resolve returns the network configuration of a client at the given location, and registers the client
 	// if necessary. The result is cached for two seconds.
 	Resolve func(ctx context.Context, where Where) (Placement, error)
+	// IsMeasured is true if the clients' times are being measured. They then never wait long for a newer configuration.
+	IsMeasured bool
 	// Cache is a client-side DNS cache. If it is nil, every lookup queries the resolver.
 	Cache *Cache
 	// Services, if set, receives what intercepted programs send to the host names of AWS's services, so

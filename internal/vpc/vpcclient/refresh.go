@@ -36,6 +36,11 @@ type cachedPlacement struct {
 
 type breakers struct{ normal, quick liveness.Breaker }
 
+func (b *breakers) forNormal() (*liveness.Breaker, time.Duration) { return &b.normal, refreshTimeout }
+func (b *breakers) forQuick() (*liveness.Breaker, time.Duration) {
+	return &b.quick, quickRefreshTimeout
+}
+
 // Remember caches a client's network configuration that the caller has already fetched from the control
 // plane. The proxy then knows which addresses belong to the simulated network, even if the control plane
 // stops before the client's first connection.
@@ -63,12 +68,15 @@ func (p *Proxy) storePlacement(w Where, place Placement, at time.Time) cachedPla
 // placementSince returns a network configuration that was requested at or after since, or the last known one if the
 // control plane is down or slow.
 func (p *Proxy) placementSince(ctx context.Context, w Where, since time.Time) (Placement, error) {
-	return p.refreshPlacement(ctx, w, since, refreshTimeout)
+	if p.cfg.IsMeasured {
+		return p.quickPlacement(ctx, w, since)
+	}
+	return p.refreshPlacement(ctx, w, since, (*breakers).forNormal)
 }
 
 // quickPlacement is like placementSince, but hardly waits. See quickRefreshTimeout.
 func (p *Proxy) quickPlacement(ctx context.Context, w Where, since time.Time) (Placement, error) {
-	return p.refreshPlacement(ctx, w, since, quickRefreshTimeout)
+	return p.refreshPlacement(ctx, w, since, (*breakers).forQuick)
 }
 
 // placementForAPI returns the network configuration for a connection to the addresses of an API's own name. Such an address
@@ -88,7 +96,9 @@ func isAPIName(name string) bool {
 	return servicehost.IsAWS(name) && strings.Contains(name, ".execute-api.")
 }
 
-func (p *Proxy) refreshPlacement(ctx context.Context, w Where, since time.Time, timeout time.Duration) (Placement, error) {
+func (p *Proxy) refreshPlacement(
+	ctx context.Context, w Where, since time.Time, choose func(*breakers) (*liveness.Breaker, time.Duration),
+) (Placement, error) {
 	last, isKnown := p.lastKnownPlacement(w)
 	if !isKnown {
 		return p.fetchPlacement(ctx, w, since)
@@ -96,10 +106,7 @@ func (p *Proxy) refreshPlacement(ctx context.Context, w Where, since time.Time, 
 	if !last.at.Before(since) {
 		return last.Placement, nil
 	}
-	breaker := &last.breakers.normal
-	if timeout == quickRefreshTimeout {
-		breaker = &last.breakers.quick
-	}
+	breaker, timeout := choose(last.breakers)
 	// The wait outlasts an impatient client, so that the client's next attempt finds the breaker open.
 	place, err := liveness.Ask(context.WithoutCancel(ctx), breaker, timeout, func(ctx context.Context) (Placement, error) {
 		place, err := p.fetchPlacement(ctx, w, time.Now())
