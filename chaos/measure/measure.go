@@ -5,6 +5,7 @@
 package measure
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -90,4 +91,12 @@ func (s *Set) Summary(steps []Step) Summary {
 		summary.program = totalsOf(samples[calls.Own], faults)
 	}
 	return summary
+}
+
+// HasProgram reports whether the user's program has reported its own requests.
+func (s Summary) HasProgram() bool { return s.program != nil }
+
+// LacksUserRequests reports whether a fault can have stopped or delayed the user's requests unseen.
+func (s Summary) LacksUserRequests() bool {
+	return slices.ContainsFunc(s.Effects, func(e Effect) bool { return len(e.Services) > 0 && e.Services[0].IsIncomplete })
 }

@@ -32,11 +32,13 @@ func observe(respond func(ms int64) response) ServiceEffect {
 	return record(respond).Summary([]Step{step(5, 10)}).Effects[0].Services[0]
 }
 
-func record(respond func(ms int64) response) *Set {
+func record(respond func(ms int64) response) *Set { return recordAt("edge1", false, respond) }
+
+func recordAt(target string, isUntimed bool, respond func(ms int64) response) *Set {
 	s := &Set{Epoch: epoch}
 	for ms := int64(50); ms < 20_000; ms += 100 {
 		r := respond(ms)
-		line := history.Line{Kind: history.UserRequest, Target: "edge1", Outcome: history.OK, Status: 200}
+		line := history.Line{Kind: history.UserRequest, Target: target, IsUntimed: isUntimed, Outcome: history.OK, Status: 200}
 		line.Call = 1000 * ms
 		line.Return = 1000 * (ms + 10 + r.extraMs)
 		if r.fails {
@@ -285,5 +287,63 @@ func TestEarlierSlownessIsNoProofOfNoEffect(t *testing.T) {
 	got := record(slowed(0, 10_000, 400)).Summary([]Step{step(5, 10)}).Answer()
 	if want := "The effect on your requests could not be measured."; !slices.Equal(got, []string{want}) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestAnswerAboutAProgram(t *testing.T) {
+	for _, c := range []struct {
+		respond   func(int64) response
+		isUntimed bool
+		want      string
+	}{
+		{failing(0, 0), false, "None of your 200 requests failed."},
+		{failing(5000, 9100), false, "41 of your 200 requests failed, for 4.01s."},
+		{failing(5000, 20_000), true, "150 of your 200 requests failed, for 14.91s. They had not recovered 9.95s after the fault."},
+		{failing(4000, 6000), false, `20 of your 200 requests failed, 10 of them before any fault. Under "": 10 of your 200 requests failed, for 910ms.`},
+		{slowed(5000, 10_000, 40), false, "None of your 200 requests failed, but they slowed from 10ms to 50ms."},
+		{stalled(5000, 10_000), false, "None of your 200 requests failed, but 49 took longer than usual, up to 4.96s."},
+		{stalled(5000, 10_000), true, "None of your 200 requests failed, but up to 4.96s passed between two results."},
+		{silent(5000, 12_000), false, "None of your 130 requests failed, but too few of them met the fault to show its effect."},
+	} {
+		summary := recordAt(history.AtClient, c.isUntimed, c.respond).Summary([]Step{step(5, 10)})
+		if got := strings.Join(summary.Answer(), " "); got != c.want {
+			t.Errorf("got %q, want %q", got, c.want)
+		}
+		if heading := summary.Effects[0].Table()[0]; slices.Contains(heading, "p50") == c.isUntimed {
+			t.Errorf("%s: the table has the columns %v", c.want, heading)
+		}
+	}
+}
+
+func TestAnswerCountsEachFailureOnce(t *testing.T) {
+	named := func(name string, from, to float64) Step {
+		s := step(from, to)
+		s.Fault = name
+		return s
+	}
+	for _, c := range []struct {
+		endOfFirst float64
+		respond    func(int64) response
+		want       string
+	}{
+		{12, failing(2000, 3000), `Under "a": Your requests stopped for 1.01s, and 10 of 60 failed.`},
+		{12, failing(8000, 9000), `Under "a" and "b": Your requests stopped for 1.01s, and 10 of 40 failed.`},
+		{12, failing(2000, 9000), `Under "a" and "b": Your requests stopped for 7.01s, and 70 of 100 failed.`},
+		{5, failing(8000, 9000), `Under "b": Your requests stopped for 1.01s, and 10 of 40 failed.`},
+		{5, failing(2000, 9000), `Under "a" and "b": Your requests stopped for 7.01s, and 70 of 100 failed.`},
+	} {
+		if got := record(c.respond).Summary([]Step{named("a", 2, c.endOfFirst), named("b", 8, 12)}).Answer(); !slices.Equal(got, []string{c.want}) {
+			t.Errorf("got %q, want %q", got, c.want)
+		}
+	}
+}
+
+func TestUnseenRequestsGetNoFigures(t *testing.T) {
+	s := record(failing(5000, 6000))
+	s.Add(history.Line{Kind: history.Fault, Call: 2e6, Value: "process edge2 kill", Members: []string{"edge2"}})
+	summary := s.Summary([]Step{step(5, 10)})
+	during := summary.Effects[0].Services[0].Periods[experiment.PeriodDuring]
+	if during.P50 != nil || during.ErrorPercent != nil || !summary.LacksUserRequests() || !strings.Contains(summary.Answer()[0], "could not be") {
+		t.Errorf("got the figures %+v and the answer %q, want none", during, summary.Answer())
 	}
 }

@@ -31,7 +31,7 @@ const requestsPerColumn = 4
 // DNS clock, unless dnsSpeed is 0.
 func newAvailabilityChart(c *historySummary, recovery *application.Recovery, dnsSpeed float64) *availabilityChart {
 	cells := c.userCells
-	if cells == nil {
+	if cells == nil || c.lacksUserRequests {
 		return nil
 	}
 	count := func(from, to int) (total, failed int) {

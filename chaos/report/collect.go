@@ -46,6 +46,8 @@ type historySummary struct {
 	requests   calls.Tally
 	// userCells holds the user's requests for each interval of the time axis. It is nil if there are none.
 	userCells *[cellCount]calls.Stats
+	// lacksUserRequests is true if a chart of the user's requests would omit failures that no edge has seen.
+	lacksUserRequests bool
 	// places holds, for each edge and DNS server, when it reached each version. newest holds when clients
 	// received the acknowledgment of each new highest version.
 	places  map[string][]versionChange

@@ -46,7 +46,7 @@ func (in Input) chooseFocus() focus {
 		for _, s := range effect.Services {
 			during := s.Periods[experiment.PeriodDuring]
 			switch recovery := time.Duration(s.Recovery.Time); {
-			case s.Group == calls.Own && during.Requests >= measure.MinRequests:
+			case s.IsAtClient, s.Group == calls.Own && !s.IsIncomplete && during.Requests >= measure.MinRequests:
 				return focus{group: calls.Own}
 			case recovery > longest:
 				chosen = focus{group: s.Group}
@@ -89,7 +89,7 @@ func (p *page) drawCharts(c *historySummary) {
 	for _, service := range measure.Services {
 		switch plots := c.requestPlots(service.Group, nil); {
 		case service.Group == f.group:
-		case service.Group == calls.Own && calls.IncludesUserRequests(f.group):
+		case service.Group == calls.Own && (calls.IncludesUserRequests(f.group) || p.HasProgram()):
 			p.FocusCharts = slices.Concat(plots, p.FocusCharts)
 		default:
 			p.OtherCharts = append(p.OtherCharts, plots...)

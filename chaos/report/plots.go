@@ -71,7 +71,7 @@ func seconds(us int64) float64 { return float64(us) / 1e6 }
 // requestPlots draws the rate and the latency of a group of requests. latencyLimit may be nil.
 func (c *historySummary) requestPlots(group string, latencyLimit *float64) []template.HTML {
 	samples := c.requests.SamplesOf(group)
-	if len(samples) == 0 {
+	if len(samples) == 0 || group == calls.Own && c.lacksUserRequests {
 		return nil
 	}
 	label := "requests to " + group
@@ -82,6 +82,9 @@ func (c *historySummary) requestPlots(group string, latencyLimit *float64) []tem
 	}
 	intervals := intervalsOf(samples)
 	rate := embedded(c.ratePlot(label, intervals).Draw())
+	if c.requests.StatsOf(group).Untimed > 0 {
+		return []template.HTML{rate}
+	}
 	latency := embedded(c.latencyPlot(label, intervals, latencyLimit).Draw())
 	if latencyLimit != nil {
 		return []template.HTML{latency, rate}

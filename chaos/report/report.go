@@ -62,12 +62,7 @@ var pageTemplates = sync.OnceValue(func() *template.Template {
 		"style":       func() template.CSS { return template.CSS(console.Style()) },
 		"class":       func(r verdict.Result) string { return cssClassOf(r.Status()) },
 		"statusClass": cssClassOf,
-		"short": func(d time.Duration) string {
-			if d < 10*time.Millisecond {
-				return d.Round(10 * time.Microsecond).String()
-			}
-			return d.Round(time.Millisecond).String()
-		},
+		"short":       formatShort,
 	}).ParseFS(templateFiles, "*.html"))
 })
 
@@ -112,8 +107,25 @@ type page struct {
 
 type endpointRow struct {
 	*processStats
-	P50, P99 time.Duration
-	GapTo    string
+	GapTo string
+}
+
+// Percentile formats a percentile of the latencies, if it was measured.
+func (r endpointRow) Percentile(fraction float64) string {
+	switch {
+	case r.Untimed > 0:
+		return ""
+	case r.IsUnansweredAt(fraction):
+		return "failed"
+	}
+	return formatShort(r.Quantile(fraction))
+}
+
+func formatShort(d time.Duration) string {
+	if d < 10*time.Millisecond {
+		return d.Round(10 * time.Microsecond).String()
+	}
+	return d.Round(time.Millisecond).String()
 }
 
 // Write writes the page.
@@ -151,6 +163,7 @@ func renderTemplate(w io.Writer, part string, in Input) error {
 		return err
 	}
 	c.leadership = in.Leadership
+	c.lacksUserRequests = in.LacksUserRequests()
 	p.Length = formatOffset(c.length)
 	p.Timeline = &timeline{length: c.length, link: p.logLinkAt}
 	drawTimeline(c, activityRows(p.Timeline, all), p.Timeline)
@@ -171,7 +184,7 @@ func renderTemplate(w io.Writer, part string, in Input) error {
 	}
 	for _, name := range sortedNames(c.endpoints) {
 		e := c.endpoints[name]
-		p.Endpoints = append(p.Endpoints, endpointRow{e, e.Quantile(0.5), e.Quantile(0.99), p.logLinkAt(e.GapAt)})
+		p.Endpoints = append(p.Endpoints, endpointRow{e, p.logLinkAt(e.GapAt)})
 	}
 	out := bufio.NewWriter(w)
 	if err := pageTemplates().ExecuteTemplate(out, part, p); err != nil {

@@ -45,12 +45,14 @@ type Run struct {
 	Report  string    `json:"report,omitempty"`
 	Figures []Reading `json:"figures"`
 
-	doubts []evidence.Doubt
+	doubts   []evidence.Doubt
+	isAnswer bool
 }
 
 // NewRun returns the result of a run, without its value, its seed and its report.
 func NewRun(outcome verdict.Outcome, summary measure.Summary) Run {
 	run := Run{Status: outcome.Evidence.Status(), Warnings: outcome.Warnings, Figures: readingsOf(outcome.Probes, summary)}
+	run.isAnswer = outcome.IsAnswer
 	run.doubts = outcome.Evidence.Doubts
 	if run.Status != evidence.Observed {
 		run.Why = outcome.Sentence
@@ -68,6 +70,9 @@ func (s *Series) Doubts() (all evidence.Result) {
 
 // Result returns the run's status in a word.
 func (r Run) Result() string {
+	if r.isAnswer {
+		return string(verdict.Measured)
+	}
 	return map[evidence.Status]string{evidence.Observed: "held", evidence.Failed: "failed", evidence.Missing: "inconclusive"}[r.Status]
 }
 

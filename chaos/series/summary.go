@@ -74,6 +74,12 @@ func (s *Series) Summarize(main string) *Summary {
 	return summary
 }
 
+// IsAnswer reports whether the runs only asked what their faults do, and nothing went wrong. The output then leads with Answer.
+func (s *Summary) IsAnswer() bool {
+	isQuestion := slices.ContainsFunc(s.Runs, func(run Run) bool { return run.isAnswer })
+	return isQuestion && s.Answer != "" && s.Evidence.Status() == evidence.Observed
+}
+
 func (s *Series) rowOf(f Figure) Row {
 	row := Row{Figure: Figure{Name: f.Name, Unit: f.Unit, IsLatency: f.IsLatency, HasFloor: f.HasFloor, IsAtClient: f.IsAtClient}}
 	var resolutions []float64

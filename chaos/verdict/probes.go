@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/posternhq/postern/chaos/calls"
 	"github.com/posternhq/postern/chaos/check"
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/measure"
@@ -117,13 +118,22 @@ func hasDeviated(r *runner.Run) bool { return r.ToleranceMet != nil && !*r.Toler
 func (p probeRuns) missedDuringFault() bool { return p.decisive().Run.MissedDuring != nil }
 
 // addProbes lists the probes, and adds a sentence for each probe whose pass hides the effect of a fault.
-func (o *Outcome) addProbes(j *runner.Journal, guarantees []check.Verdict, traffic trafficVerdict) {
+func (o *Outcome) addProbes(j *runner.Journal, guarantees []check.Verdict, traffic trafficVerdict, cfg Config) {
 	for _, runs := range runsByProbe(j) {
 		probe := runs.decisive().judged(guarantees)
 		r := probe.Run
 		if len(traffic.findings) > 0 && probe.Result == Held && slices.Contains(trafficProbes(j), r) {
 			// The edges may have missed errors or delays.
 			probe.Result = NotChecked
+			probe.Value = nil
+			probe.Observed = "not measured in full"
+		}
+		if why := whyUnmeasured(r, cfg); why != "" && !r.FailedToRun() {
+			probe.Value = nil
+			if probe.Result != Deviated {
+				probe.Result = NotChecked
+				probe.Observed = "not measured, because " + why
+			}
 		}
 		o.Probes = append(o.Probes, probe)
 		if probe.Result == HeldOnlyOverall {
@@ -131,6 +141,15 @@ func (o *Outcome) addProbes(j *runner.Journal, guarantees []check.Verdict, traff
 				probe.Name, r.MissedDuring.Step, formatMeasurement(r.PosternProvider(), r.MissedDuring.Value))
 		}
 	}
+}
+
+// whyUnmeasured returns why the edges' figure for a probe is not that of the user's client, or an empty string.
+func whyUnmeasured(probe *runner.Run, cfg Config) string {
+	p := probe.PosternProvider()
+	if p == nil || !calls.IncludesUserRequests(p.Calls) || cfg.Program != nil || cfg.Traffic == nil || cfg.Traffic.Requests == 0 {
+		return ""
+	}
+	return describeGapBefore(probe, cfg.Traffic)
 }
 
 // judged completes a probe from its Run.

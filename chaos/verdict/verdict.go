@@ -96,6 +96,8 @@ type Outcome struct {
 	Headline string `json:"headline"`
 	Sentence string `json:"sentence"`
 	ExitCode int    `json:"exit_code"`
+	// IsAnswer is true if the run only asked what its faults do, and nothing went wrong. Its output leads with their damage.
+	IsAnswer bool `json:"-"`
 	// Cluster is the cluster on which the run began. It is nil for a run on a deployed application.
 	Cluster *experiment.Cluster `json:"cluster,omitempty"`
 	// Findings begin with the hypothesis. The others are ordered by how much they matter.
@@ -112,6 +114,9 @@ type Outcome struct {
 func (o Outcome) Verdict() string {
 	if o.ExitCode == evidence.Missing.ExitCode() {
 		return "Inconclusive"
+	}
+	if o.IsAnswer {
+		return wording.Capitalized(string(Measured))
 	}
 	return o.Headline
 }
@@ -236,7 +241,8 @@ func ComputeOutcome(e *experiment.Experiment, j *runner.Journal, guarantees []ch
 	result := evidenceOf(e, j, all, traffic, cfg)
 	result.Accept(cfg.Accept)
 	out := summarizeFindings(all, result)
-	out.addProbes(j, guarantees, traffic)
+	out.addProbes(j, guarantees, traffic, cfg)
+	out.IsAnswer = cfg.IsAnswered && out.ExitCode == 0
 	out.Warnings = cfg.Warnings
 	out.Cluster = cfg.Cluster
 	if cfg.Running {

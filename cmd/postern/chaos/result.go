@@ -81,8 +81,11 @@ func printTables(w io.Writer, e *experiment.Experiment, result *chaos.Result) {
 
 // printVerdict prints the outcome, what clients noticed, and the evidence of each violated guarantee.
 func printVerdict(w io.Writer, result *chaos.Result) {
-	cli.Fprintf(w, "%s. %s\n", result.Outcome.Verdict(), result.Outcome.Sentence)
-	for _, line := range slices.Concat(result.Answer(), result.Outcome.Warnings) {
+	lines := slices.Insert(result.Answer(), 0, result.Outcome.Verdict()+". "+result.Outcome.Sentence)
+	if result.Outcome.IsAnswer {
+		lines = append(result.Answer(), result.Outcome.Sentence)
+	}
+	for _, line := range append(lines, result.Outcome.Warnings...) {
 		cli.Fprintln(w, line)
 	}
 	if r := result.Recovery; r != nil && r.Time != nil {

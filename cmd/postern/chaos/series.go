@@ -63,7 +63,11 @@ func (c *runCmd) runSeries(ctx context.Context, g *cli.Globals) error {
 			Report string `json:"report"`
 		}{summary, page})
 	} else {
-		for _, line := range []string{summary.Sentence, summary.Answer, summary.Warning} {
+		lines := []string{summary.Sentence, summary.Answer}
+		if summary.IsAnswer() {
+			slices.Reverse(lines)
+		}
+		for _, line := range append(lines, summary.Warning) {
 			if line != "" {
 				cli.Fprintln(g.Stdout, line)
 			}
