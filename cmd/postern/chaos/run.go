@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,8 +13,6 @@ import (
 	"strings"
 	"syscall"
 	"time"
-
-	"github.com/alecthomas/kong"
 
 	"github.com/posternhq/postern/chaos"
 	"github.com/posternhq/postern/chaos/experiment"
@@ -173,15 +172,8 @@ An experiment that cuts the leader off for 20 seconds:
 }
 
 // Validate is called by kong.
-func (c *runCmd) Validate(parsed *kong.Context) error {
-	if err := c.separateProgram(parsed.Args); err != nil {
-		return err
-	}
+func (c *runCmd) Validate() error {
 	switch {
-	case c.File == "" && len(c.Fault) == 0:
-		return errors.New("name an experiment (see postern chaos list), or a fault with --fault")
-	case c.File != "" && len(c.Fault) > 0:
-		return fmt.Errorf("%q: --fault replaces the experiment's file; put a fault or a list that contains spaces in quotes", c.File)
 	case c.For < verdict.Brief:
 		return fmt.Errorf("--for %v: a fault must last for at least a second", c.For)
 	case c.MaxWorse != nil && *c.MaxWorse > 0 && *c.MaxWorse < 1:
@@ -192,7 +184,21 @@ func (c *runCmd) Validate(parsed *kong.Context) error {
 	return errors.Join(c.onCluster.Validate(), c.check(&c.onCluster), c.valid())
 }
 
+// checkSource returns an error unless the command names either a file or faults.
+func (c *runCmd) checkSource() error {
+	switch {
+	case c.File == "" && len(c.Fault) == 0:
+		return errors.New("name an experiment (see postern chaos list), or a fault with --fault")
+	case c.File != "" && len(c.Fault) > 0:
+		return fmt.Errorf("%q: --fault replaces the experiment's file; put a fault or a list that contains spaces in quotes", c.File)
+	}
+	return nil
+}
+
 func (c *runCmd) Run(ctx context.Context, g *cli.Globals) error {
+	if err := cmp.Or(c.separateProgram(c.arguments), c.checkSource()); err != nil {
+		return cli.Usagef("%w", err)
+	}
 	if err := c.begin(); err != nil {
 		return err
 	}
