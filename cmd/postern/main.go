@@ -22,6 +22,7 @@ import (
 	"github.com/posternhq/postern/cmd/postern/chaos"
 	"github.com/posternhq/postern/cmd/postern/check"
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/cmd/postern/cli/vpchost"
 	"github.com/posternhq/postern/cmd/postern/cluster"
 	"github.com/posternhq/postern/cmd/postern/demo"
 	"github.com/posternhq/postern/cmd/postern/dns"
@@ -109,7 +110,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) cli.ExitC
 	}
 	var err error
 	switch word {
-	case vpc.PassWord:
+	case vpchost.PassWord:
 		start.Over()
 		err = intercept.Pass(os.NewFile(3, "calls"))
 	case check.ShimWord:

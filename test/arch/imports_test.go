@@ -185,7 +185,7 @@ func TestCommandGroups(t *testing.T) {
 		}
 		groups++
 		for _, imported := range p.Imports {
-			if within(imported, commands) && imported != commands+"/cli" && !within(imported, p.ImportPath) {
+			if within(imported, commands) && !within(imported, commands+"/cli") && !within(imported, p.ImportPath) {
 				t.Errorf("command group %s imports command group %s: move what both need to cmd/postern/cli",
 					group, strings.TrimPrefix(imported, commands+"/"))
 			}

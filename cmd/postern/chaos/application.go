@@ -15,7 +15,7 @@ import (
 	"github.com/posternhq/postern/chaos/application"
 	"github.com/posternhq/postern/chaos/lab"
 	"github.com/posternhq/postern/cmd/postern/cli"
-	"github.com/posternhq/postern/cmd/postern/vpc"
+	"github.com/posternhq/postern/cmd/postern/cli/vpchost"
 	"github.com/posternhq/postern/deploy/processes"
 )
 
@@ -37,7 +37,7 @@ func openApplication(
 	if err != nil {
 		return nil, nil, fmt.Errorf("find the postern binary: %w", err)
 	}
-	cfg.Enter = vpc.Entrance(g, api)
+	cfg.Enter = vpchost.Entrance(g, api)
 	cfg.Connect = api.Connect
 	if cfg.CA, err = api.FetchCA(ctx); err != nil {
 		return nil, nil, err

@@ -19,7 +19,7 @@ import (
 	"github.com/posternhq/postern/chaos/userprogram"
 	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/cmd/postern/cli"
-	"github.com/posternhq/postern/cmd/postern/vpc"
+	"github.com/posternhq/postern/cmd/postern/cli/vpchost"
 	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/internal/evidence"
 	"github.com/posternhq/postern/internal/file/ownfolder"
@@ -282,7 +282,7 @@ func (c *onCluster) runOnProcesses(ctx context.Context, g *cli.Globals, text []b
 	}
 	cfg.Enter = func(ctx context.Context, place userprogram.Place) (userprogram.Host, error) {
 		shown.say("checking that your program works without a fault")
-		return vpc.Entrance(g, api)(ctx, place)
+		return vpchost.Entrance(g, api)(ctx, place)
 	}
 	cfg.Rate = c.rate(usualRate)
 	cfg.Seed = c.Seed

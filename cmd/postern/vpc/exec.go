@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -11,13 +12,15 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/cmd/postern/cli/vpchost"
 	"github.com/posternhq/postern/dnsprop/client"
 	"github.com/posternhq/postern/internal/vpc/intercept"
+	"github.com/posternhq/postern/internal/vpc/vpcclient"
 )
 
 type execCmd struct {
 	cli.Client
-	serverFlags
+	vpchost.ServerFlags
 	VPC           string     `arg:"" help:"Where the program runs: a VPC or an EC2 instance (its id, Name tag or logical ID), default, onprem or internet."`
 	Command       []string   `arg:"" optional:"" passthrough:"" help:"The program and its arguments, after --."`
 	From          string     `once:"" help:"Where the program runs, in place of the first argument." placeholder:"VPC"`
@@ -33,9 +36,6 @@ type execCmd struct {
 	DNSPort       uint16     `name:"dns-port" help:"Port of the resolvers, if it is not the one that they registered with the cluster." placeholder:"PORT"`
 	Account       string     `default:"123456789012" help:"Account of an onprem client."`
 	Region        cli.Region `default:"us-west-2" help:"Region of an onprem client."`
-
-	// isMeasured is true for the programs of the chaos commands.
-	isMeasured bool
 }
 
 // Help is shown by `postern vpc exec --help`.
@@ -64,7 +64,7 @@ HTTPS_PROXY and ALL_PROXY instead. A program that ignores these variables is the
 At an EC2 instance, the program has the instance's address and security groups. Its AWS credentials are those of the
 instance's role, valid for six hours, and it has none if the instance has no role.
 
-` + serverHelp + `
+` + vpchost.ServerHelp + `
 
 --client-cache simulates the DNS cache of the client, including negative answers. Times are on the DNS clock, and the cache ends
 with the command. These caches have names:
@@ -106,7 +106,7 @@ func (c *execCmd) Run(ctx context.Context, g *cli.Globals) error {
 		g.Complain(fmt.Errorf("run %s: %w", command[0], err))
 		return startFailure(err)
 	}
-	h, err := c.enter(ctx, g, os.Environ())
+	h, err := vpchost.Enter(ctx, g, c.options(), os.Environ())
 	if err != nil {
 		return err
 	}
@@ -122,19 +122,19 @@ func (c *execCmd) Run(ctx context.Context, g *cli.Globals) error {
 	run.Stdin = os.Stdin
 	run.Stdout = g.Stdout
 	run.Stderr = g.Stderr
-	p, err := h.start(run)
+	p, err := h.StartProgram(run)
 	if err != nil {
 		g.Complain(fmt.Errorf("run %s: %w", command[0], err))
 		return startFailure(err)
 	}
-	if errors.Is(p.refused, intercept.ErrNested) {
+	if errors.Is(p.Refused, intercept.ErrNested) {
 		cli.Fprintln(g.Stderr, "postern: this command runs under another vpc exec or a check, so the program gets a proxy. "+
 			"If the program ignores the proxy, it stays in the network of the outer command.")
 	}
 	go cli.Forward(signals, run.Process)
-	err = cli.ExitOf(run, p.wait())
-	if code, failed := errors.AsType[cli.ExitCode](err); failed && p.calls == nil {
-		if line := bypassed(runtime.GOOS, c.VPC, command[0], int(code), h.proxy.Used(), p.refused); line != "" {
+	err = cli.ExitOf(run, p.Wait())
+	if code, failed := errors.AsType[cli.ExitCode](err); failed && !p.IsIntercepted() {
+		if line := bypassed(runtime.GOOS, c.VPC, command[0], int(code), h.HasProxied(), p.Refused); line != "" {
 			g.Complain(errors.New(line))
 		}
 	}
@@ -146,4 +146,33 @@ func (c *execCmd) Run(ctx context.Context, g *cli.Globals) error {
 func (c *execCmd) lacksVPC() bool {
 	_, err := exec.LookPath(c.VPC)
 	return err == nil && c.Command[0] != "--"
+}
+
+func (c *execCmd) options() vpchost.Options {
+	return vpchost.Options{
+		Client:        c.Client,
+		Where:         vpcclient.Where{VPC: c.VPC, Subnet: c.Subnet, SecurityGroups: c.SecurityGroup, Routes: c.Route},
+		Server:        c.ServerFlags,
+		Proxy:         c.Proxy,
+		MustIntercept: c.Intercept || c.Netns,
+		ClientCache:   c.ClientCache,
+		ActivityLog:   c.ActivityLog,
+		EdgePort:      c.EdgePort,
+		DNSPort:       c.DNSPort,
+		Account:       c.Account,
+		Region:        string(c.Region),
+	}
+}
+
+// startFailure returns the exit code that shells use for the given error from starting a program.
+func startFailure(err error) cli.ExitCode {
+	_, unknown := errors.AsType[*exec.Error](err)
+	_, refused := errors.AsType[*fs.PathError](err)
+	switch {
+	case errors.Is(err, exec.ErrNotFound), errors.Is(err, fs.ErrNotExist):
+		return 127
+	case unknown, refused:
+		return 126
+	}
+	return cli.ExitCouldNot
 }

@@ -162,7 +162,7 @@ func (p *Proxy) routeConnection(
 func (p *Proxy) placementForRouting(ctx context.Context, where Where, to netip.AddrPort) (Placement, error) {
 	address := to.Addr()
 	asked := time.Now()
-	if p.origins.isOfAPI(address) && (to.Port() == portHTTPS || !address.IsLoopback()) {
+	if to.Port() == portHTTPS && p.origins.isOfAPI(address) {
 		return p.placementForAPI(ctx, where, asked, address)
 	}
 	if to.Port() == portHTTPS && (address.IsLoopback() || address.IsPrivate()) {

@@ -1,4 +1,4 @@
-package vpc
+package vpchost
 
 import (
 	"context"
@@ -21,7 +21,7 @@ var identityVariables = []string{
 
 // assumeInstanceRole gives the programs at an EC2 instance the credentials of the instance's role instead of the user's, and
 // none if the instance has no role.
-func (h *host) assumeInstanceRole(ctx context.Context, g *cli.Globals, admin adminv1.AdminClient) error {
+func (h *Host) assumeInstanceRole(ctx context.Context, g *cli.Globals, admin adminv1.AdminClient) error {
 	session, err := admin.CreateInstanceSession(ctx, &adminv1.CreateInstanceSessionRequest{InstanceId: h.place.Instance})
 	if err != nil {
 		return err
@@ -29,7 +29,7 @@ func (h *host) assumeInstanceRole(ctx context.Context, g *cli.Globals, admin adm
 	if reason := session.GetRoleError(); reason != "" {
 		g.Complain(fmt.Errorf("the program gets no AWS credentials, because %s", reason))
 	}
-	h.environment = withSession(h.environment, session, h.flags.API[0])
+	h.environment = withSession(h.environment, session, h.options.API[0])
 	return nil
 }
 

@@ -1,33 +1,30 @@
-package vpc
+package vpchost
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
 
-	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/internal/childprocess"
 	"github.com/posternhq/postern/internal/vpc/intercept"
 	"github.com/posternhq/postern/internal/vpc/vpcclient"
 )
 
-// program is the user's child process that `vpc exec` runs inside a VPC.
-type program struct {
+// Program is the user's child process on a Host.
+type Program struct {
 	run *exec.Cmd
 	// trust has the files and variables that make the program trust the cluster's CA.
 	trust *vpcclient.Trust
 	// calls handles the program's intercepted system calls. It is nil if the program uses a proxy.
 	calls *intercept.Supervisor
-	// refused is the reason why interception failed. It is nil if the user asked for the proxy.
-	refused error
+	// Refused is the reason why interception failed. It is nil if the user asked for the proxy.
+	Refused error
 }
 
 // start starts the program with its connections intercepted. Where the kernel refuses,
 // the error is an intercept.Unavailable.
-func (p *program) start(connections intercept.Config) (err error) {
+func (p *Program) start(connections intercept.Config) (err error) {
 	p.calls, err = intercept.Start(connections, func() error {
 		p.run.Env = append(p.trust.Environment(p.run.Env, ""), vpcclient.ResolverVariable(p.run.Env))
 		return p.run.Start()
@@ -36,13 +33,13 @@ func (p *program) start(connections intercept.Config) (err error) {
 }
 
 // startWithProxy starts the program with environment variables that point it to the proxy at address.
-func (p *program) startWithProxy(address string) error {
+func (p *Program) startWithProxy(address string) error {
 	p.run.Env = p.trust.Environment(p.run.Env, address)
 	return childprocess.Start(p.run)
 }
 
-// wait serves the program's connections until it ends, and returns the result of exec.Cmd.Wait.
-func (p *program) wait() error {
+// Wait serves the program's connections until it ends, and returns the result of exec.Cmd.Wait.
+func (p *Program) Wait() error {
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
 	served := make(chan error, 1)
@@ -66,18 +63,8 @@ func (p *program) wait() error {
 	return err
 }
 
-// startFailure returns the exit code that shells use for the given error from starting a program.
-func startFailure(err error) cli.ExitCode {
-	_, unknown := errors.AsType[*exec.Error](err)
-	_, refused := errors.AsType[*fs.PathError](err)
-	switch {
-	case errors.Is(err, exec.ErrNotFound), errors.Is(err, fs.ErrNotExist):
-		return 127
-	case unknown, refused:
-		return 126
-	}
-	return cli.ExitCouldNot
-}
+// IsIntercepted reports whether the program needs no proxy.
+func (p *Program) IsIntercepted() bool { return p.calls != nil }
 
 // PassWord is the name of the hidden command that the helper process of passCalls runs.
 const PassWord = "__pass"

@@ -1,6 +1,6 @@
 //go:build unix
 
-package vpc
+package vpchost
 
 import "syscall"
 

@@ -1,4 +1,5 @@
-package vpc
+// Package vpchost starts programs at a place in the simulated network, for `vpc exec` and the chaos commands.
+package vpchost
 
 import (
 	"cmp"
@@ -26,9 +27,22 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// host is a client's place in the simulated network. Once it exists, programs can start there without the control plane.
-type host struct {
-	flags       *execCmd
+// Options describes a Host. The flags of `vpc exec` explain the fields.
+type Options struct {
+	cli.Client
+	vpcclient.Where
+	Server                   ServerFlags
+	Proxy, MustIntercept     bool
+	ClientCache, ActivityLog string
+	EdgePort, DNSPort        uint16
+	Account, Region          string
+	// isMeasured is true for the programs of the chaos commands.
+	isMeasured bool
+}
+
+// Host is a client's place in the simulated network. Once it exists, programs can start there without the control plane.
+type Host struct {
+	options     Options
 	placer      *vpcclient.Placer
 	where       vpcclient.Where
 	place       vpcclient.Placement
@@ -46,22 +60,19 @@ type host struct {
 // Entrance returns the function with which the chaos commands place programs as `vpc exec` does.
 func Entrance(g *cli.Globals, api cli.Client) userprogram.Enter {
 	return func(ctx context.Context, p userprogram.Place) (userprogram.Host, error) {
-		flags := &execCmd{
-			Client:        api,
-			VPC:           p.From,
-			Subnet:        p.Subnet,
-			SecurityGroup: p.SecurityGroups,
-			Route:         p.Routes,
-			ClientCache:   p.Cache,
-			ActivityLog:   p.ActivityLog,
-			Account:       envelope.DefaultAccount,
-			Region:        envelope.DefaultRegion,
-			isMeasured:    true,
+		options := Options{
+			Client:      api,
+			Where:       vpcclient.Where{VPC: p.From, Subnet: p.Subnet, SecurityGroups: p.SecurityGroups, Routes: p.Routes},
+			ClientCache: p.Cache,
+			ActivityLog: p.ActivityLog,
+			Account:     envelope.DefaultAccount,
+			Region:      envelope.DefaultRegion,
+			isMeasured:  true,
 		}
 		redirected := *g
 		redirected.Output = "text"
 		redirected.Stderr = p.Messages
-		h, err := flags.enter(ctx, &redirected, p.Environment)
+		h, err := Enter(ctx, &redirected, options, p.Environment)
 		if err != nil {
 			return nil, err
 		}
@@ -72,13 +83,13 @@ func Entrance(g *cli.Globals, api cli.Client) userprogram.Enter {
 // silentWait is how long the command waits for the cluster before it says so.
 const silentWait = 2 * time.Second
 
-// enter creates the host that the flags describe. The caller must close it.
-func (c *execCmd) enter(ctx context.Context, g *cli.Globals, environment []string) (*host, error) {
+// Enter creates a Host whose programs get an environment. The caller must close it.
+func Enter(ctx context.Context, g *cli.Globals, c Options, environment []string) (*Host, error) {
 	admin, closeConn, err := c.Admin()
 	if err != nil {
 		return nil, err
 	}
-	h := &host{flags: c, environment: environment, cleanups: []func(){closeConn}}
+	h := &Host{options: c, environment: environment, cleanups: []func(){closeConn}}
 	notice := time.AfterFunc(silentWait, func() {
 		cli.Fprintf(g.Stderr, "postern: waiting for the control plane at %s, which is slow or has no leader; see postern status\n", c.API[0])
 	})
@@ -96,7 +107,7 @@ func (c *execCmd) enter(ctx context.Context, g *cli.Globals, environment []strin
 		h.cache, err = clientCache(ctx, admin, c.ClientCache)
 		return err
 	})
-	asCaller := cli.AsCaller(ctx, c.Account, string(c.Region))
+	asCaller := cli.AsCaller(ctx, c.Account, c.Region)
 	err = cmp.Or(h.register(asCaller, g, admin), preparing.Wait())
 	if err == nil {
 		err = h.startProxy(context.WithoutCancel(asCaller), g, admin)
@@ -110,15 +121,15 @@ func (c *execCmd) enter(ctx context.Context, g *cli.Globals, environment []strin
 
 // register makes the host a client in its VPC, and waits until the edges know the client. The edges need its security groups
 // to admit its first connection.
-func (h *host) register(ctx context.Context, g *cli.Globals, admin adminv1.AdminClient) (err error) {
-	c := h.flags
+func (h *Host) register(ctx context.Context, g *cli.Globals, admin adminv1.AdminClient) (err error) {
+	c := h.options
 	h.placer = &vpcclient.Placer{
 		Admin: admin, DNSPort: c.DNSPort, EdgePort: c.EdgePort,
 		Elsewhere: func(w vpcclient.Where) netx.Network { return vpcclient.Through(c.Connect, w) },
 	}
-	h.where = vpcclient.Where{VPC: c.VPC, Subnet: c.Subnet, SecurityGroups: c.SecurityGroup, Routes: c.Route}
+	h.where = c.Where
 	h.place, err = h.placer.Place(ctx, h.where)
-	if status.Code(err) == codes.Unavailable && (len(c.SecurityGroup) > 0 || c.VPC == "onprem") {
+	if status.Code(err) == codes.Unavailable && (len(c.SecurityGroups) > 0 || c.VPC == "onprem") {
 		cli.Fprintln(g.Stderr, "postern: the first use of an onprem client or of a set of security groups needs a leader. "+
 			"A VPC without --security-group needs none.")
 	}
@@ -139,7 +150,7 @@ func (h *host) register(ctx context.Context, g *cli.Globals, admin adminv1.Admin
 		}
 	}
 	// Keep serving after a signal, because the program may receive requests while it shuts down.
-	stopServing, err := c.serve(context.WithoutCancel(ctx), g, h.placer, h.where, h.place)
+	stopServing, err := c.Server.serve(context.WithoutCancel(ctx), g, h.placer, h.where, h.place)
 	if err != nil {
 		return err
 	}
@@ -157,8 +168,8 @@ func (h *host) register(ctx context.Context, g *cli.Globals, admin adminv1.Admin
 }
 
 // startProxy serves the connections and the DNS queries of the host's programs until the host is closed.
-func (h *host) startProxy(ctx context.Context, g *cli.Globals, admin adminv1.AdminClient) (err error) {
-	c := h.flags
+func (h *Host) startProxy(ctx context.Context, g *cli.Globals, admin adminv1.AdminClient) (err error) {
+	c := h.options
 	config := vpcclient.Config{
 		Network:    netx.Host(),
 		Addr:       "127.0.0.1:0",
@@ -201,29 +212,32 @@ func (h *host) startProxy(ctx context.Context, g *cli.Globals, admin adminv1.Adm
 }
 
 // Environment implements userprogram.Host.
-func (h *host) Environment() []string { return slices.Clone(h.environment) }
+func (h *Host) Environment() []string { return slices.Clone(h.environment) }
 
 // Start implements userprogram.Host.
-func (h *host) Start(_ context.Context, run *exec.Cmd) (wait func() error, err error) {
-	p, err := h.start(run)
-	return p.wait, err
+func (h *Host) Start(_ context.Context, run *exec.Cmd) (wait func() error, err error) {
+	p, err := h.StartProgram(run)
+	return p.Wait, err
 }
 
-// start starts a program. Its connections are intercepted if the kernel allows it; otherwise it gets a proxy.
-func (h *host) start(run *exec.Cmd) (*program, error) {
-	p := &program{run: run, trust: h.trust}
-	if !h.flags.Proxy {
+// StartProgram starts a program. Its connections are intercepted if the kernel allows it; otherwise it gets a proxy.
+func (h *Host) StartProgram(run *exec.Cmd) (*Program, error) {
+	p := &Program{run: run, trust: h.trust}
+	if !h.options.Proxy {
 		err := p.start(h.connections)
-		if _, refused := errors.AsType[*intercept.Unavailable](err); !refused || h.flags.Intercept || h.flags.Netns {
+		if _, refused := errors.AsType[*intercept.Unavailable](err); !refused || h.options.MustIntercept {
 			return p, err
 		}
-		p.refused = err
+		p.Refused = err
 	}
 	return p, p.startWithProxy(h.proxyAddress)
 }
 
+// HasProxied reports whether a program has connected to the proxy.
+func (h *Host) HasProxied() bool { return h.proxy.Used() }
+
 // Close implements userprogram.Host.
-func (h *host) Close() {
+func (h *Host) Close() {
 	for _, cleanup := range slices.Backward(h.cleanups) {
 		cleanup()
 	}

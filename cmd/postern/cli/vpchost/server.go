@@ -1,4 +1,4 @@
-package vpc
+package vpchost
 
 import (
 	"cmp"
@@ -12,14 +12,14 @@ import (
 	"github.com/posternhq/postern/internal/vpc/vpcserver"
 )
 
-// serverFlags are the flags of `vpc exec` that make the program a server.
-type serverFlags struct {
+// ServerFlags are the flags of `vpc exec` that make the program a server.
+type ServerFlags struct {
 	Name string   `env:"-" help:"Make the program a server in the VPC, with this private name, such as orders. See below." placeholder:"NAME"`
 	Port []string `env:"-" help:"Port of the server, or SERVER:PROGRAM to map a port, such as 80:8080. On Linux, the default is every port on which the program listens." placeholder:"PORT"`
 }
 
-// serverHelp is the part of the help of `vpc exec` about these flags.
-const serverHelp = `--name makes the program a server in the VPC: other clients there, and HTTP and HTTP_PROXY integrations of the account's APIs, reach
+// ServerHelp is the part of the help of `vpc exec` about these flags.
+const ServerHelp = `--name makes the program a server in the VPC: other clients there, and HTTP and HTTP_PROXY integrations of the account's APIs, reach
 it as NAME.internal, at an address in the subnet. A name with dots is used as it is. The record is in a private hosted zone, which
 is created if necessary. Several programs with one name are a service with several instances. The program listens on this machine
 as usual. Security groups apply to its TCP connections; the command prints which it dropped. APIs call from the VPC's first
@@ -29,7 +29,7 @@ A program at an EC2 instance needs no --name: clients and load balancers reach i
 
 // serve registers the program as a server in the VPC if --name is set or it runs at an instance, until the returned function is
 // called. While it is registered, the program's outgoing connections come from the server's address.
-func (c *serverFlags) serve(
+func (c *ServerFlags) serve(
 	ctx context.Context, g *cli.Globals, placer *vpcclient.Placer, where vpcclient.Where, place vpcclient.Placement,
 ) (stop func(), err error) {
 	// At an instance, every program that listens is a server, where the system allows that.
