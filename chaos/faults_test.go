@@ -63,6 +63,7 @@ var threatened = []struct {
 	{"snapshots edge1 unsigned", []int{3, 6}},
 	{"snapshots edge1 uncompilable", []int{3, 6}},
 	{"snapshots edge1 old", []int{3, 6}},
+	{"snapshots edges late 2s 1s", []int{3, 4, 5, 11}},
 	// Existing connections keep working, so these faults may have no effect.
 	{"certificate edge1 expired", nil},
 	{"certificate follower wrong-name", nil},

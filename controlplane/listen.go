@@ -117,7 +117,10 @@ func (s *Server) buildHTTPServer() error {
 		CA:               s.cfg.CA.PEM,
 		Logger:           s.cfg.Logger.With("node", s.cfg.ID),
 	}
+	s.callFaults.View = s.node.StaleView
+	s.callFaults.Hit = s.cfg.Faults.HitOutage
 	cfg := awshttp.Config{
+		CallFaults:       &s.callFaults,
 		Conn:             s.rpc.Conn(),
 		Logger:           s.cfg.Logger.With("node", s.cfg.ID),
 		GRPC:             s.guard.TapHTTP(s.httpGRPC),

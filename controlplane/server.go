@@ -23,6 +23,7 @@ import (
 	"github.com/posternhq/postern/controlplane/api/auth"
 	"github.com/posternhq/postern/controlplane/api/constraint"
 	"github.com/posternhq/postern/controlplane/api/rpc"
+	"github.com/posternhq/postern/controlplane/callfault"
 	"github.com/posternhq/postern/controlplane/cluster"
 	"github.com/posternhq/postern/controlplane/publish"
 	"github.com/posternhq/postern/controlplane/service"
@@ -68,7 +69,8 @@ type Server struct {
 	guard       *auth.Guard
 	invoker     *testinvoke.Invoker
 	// flows is this node's part of the record of what clients have used.
-	flows flow.Record
+	flows      flow.Record
+	callFaults callfault.Injector
 	// serviceConfig is the configuration that all services use to commit writes. The node's own background writes
 	// use it too.
 	serviceConfig service.Config
@@ -244,6 +246,7 @@ func (s *Server) registerServices() {
 		Peer:          s.peers.Conn,
 		OtherNodes:    s.otherNodes,
 		Flows:         &s.flows,
+		CallFaults:    &s.callFaults,
 		AllowReset:    s.cfg.Auth == AuthNone,
 		LoadExisting:  s.existingLoader(),
 		Servers:       s.servers,

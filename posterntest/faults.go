@@ -22,12 +22,14 @@ type backendFaults struct {
 // AddFault injects a fault until ClearFaults is called. The text has the syntax of `postern fault add`:
 //
 //	backend HOST:PORT   slow TIME [first N] | refuse [first N] | cut SIZE [first N]
+//	calls WHAT          quotas | throttle [PERCENT] [first N] | status 503 [PERCENT] [first N] | slow TIME [PERCENT]
 //	dns NAME            down [PERCENT] | servfail [PERCENT] | slow TIME [PERCENT] | lag TIME | lost | reorder
 //	endpoints WHERE     late TIME
 //	zone ZONE           down [PERCENT] | slow TIME [JITTER] [PERCENT]
 //
 // The other outages work too: region, endpoint, target, function, peering and attachment.
 // HOST:PORT is the address in an integration's URI. Each edge counts the first N requests separately.
+// WHAT selects calls of the AWS API: all, ec2 or apigateway:CreateDeployment, for example.
 //
 // The other kinds of faults need separate processes, which `postern cluster up` starts. AddFault returns an error for
 // those kinds.
@@ -41,7 +43,7 @@ func (c *Cluster) AddFault(ctx context.Context, text string) error {
 	case wanted.Kind == fault.Backend:
 		err = c.addBackendFault(wanted)
 	default:
-		return fmt.Errorf("fault %q: a cluster in one process has only backend, dns and endpoints faults, and outages; "+
+		return fmt.Errorf("fault %q: a cluster in one process has only backend, calls, dns and endpoints faults, and outages; "+
 			"use StopLeader or StopEdge, or start separate processes with `postern cluster up`", text)
 	}
 	if err != nil {

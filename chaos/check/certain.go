@@ -76,7 +76,7 @@ func (c *certainFaults) inForce(key string) *certainty {
 // nodes corrupt snapshots. An edge applies the faults of its links, because it is the end that dials.
 func appliedByAny(f history.Line, names []string) bool {
 	return slices.ContainsFunc(names, func(name string) bool {
-		if corruptsSnapshots(f) {
+		if affectsSnapshots(f) {
 			return fault.PartsOf(name) == fault.PartNodes
 		}
 		return fault.PartsOf(name) == fault.PartEdges && slices.Contains(f.Members, name)

@@ -299,17 +299,27 @@ func (f *faultTracker) explainsFailure(l history.Line) bool {
 		return true
 	}
 	for _, a := range f.active {
-		if a.FaultAffects(l.Target) && !corruptsSnapshots(a) {
+		if a.FaultAffects(l.Target) && !affectsSnapshots(a) {
 			return true
 		}
 	}
 	return slices.ContainsFunc(f.recentlyEnded, func(over history.Line) bool {
-		return over.FaultAffects(l.Target) && !corruptsSnapshots(over) && l.Call < over.Return+clientRecoveryTime.Microseconds()
+		return over.FaultAffects(l.Target) && !affectsSnapshots(over) && l.Call < over.Return+clientRecoveryTime.Microseconds()
 	})
 }
 
-// corruptsSnapshots reports whether a fault corrupts the snapshots that an edge receives.
-func corruptsSnapshots(f history.Line) bool { return strings.HasPrefix(f.Value, "snapshots ") }
+// affectsSnapshots reports whether a fault corrupts or delays the snapshots that an edge receives.
+func affectsSnapshots(f history.Line) bool {
+	return strings.HasPrefix(f.Value, string(fault.Snapshots)+" ")
+}
+
+func corruptsSnapshots(l history.Line) bool {
+	if !affectsSnapshots(l) {
+		return false
+	}
+	f, _ := fault.Parse(l.Value)
+	return f.Effect != fault.Late
+}
 
 // Starved is the number of runnable processes per CPU at which the machine counts as overloaded. Slow
 // responses are then not held against the cluster.

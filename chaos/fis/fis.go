@@ -236,6 +236,10 @@ func (i *importer) faultsOf(id string, action *document.Value, take func(name st
 	if names := action.Get("targets"); names != nil && len(names.Fields) > 0 {
 		target = names.Fields[0].Value.Text
 	}
+	if effect, known := callEffects[id]; known {
+		i.reportUnsupported(action, "target "+target, "the fault affects the calls of all callers, and not only those of this role")
+		return callFaults(effect, take), nil
+	}
 	if members := i.targets[target]; namesMembers(members) {
 		mapping, known := processMappings[id]
 		if !known {

@@ -104,6 +104,12 @@ func TestOutages(t *testing.T) {
 			target: function, want: "function orders slow 350ms 25%",
 		},
 		{action: "lambda:invocation-http-integration-response", parameters: `"statusCode": "429"`, target: function, want: "function orders status 429"},
+		{
+			action: "fis:inject-api-throttle-error", parameters: `"service": "ec2", "operations": "CreateVpc, DeleteVpc", "percentage": "30"`,
+			target: tags, want: "calls ec2:CreateVpc throttle 30%; calls ec2:DeleteVpc throttle 30%",
+		},
+		{action: "fis:inject-api-internal-error", parameters: `"service": "ec2"`, target: tags, want: "calls ec2 status 500"},
+		{action: "fis:inject-api-unavailable-error", parameters: `"service": "ec2"`, target: tags, want: "calls ec2 status 503"},
 		{action: "rds:failover-db-cluster", target: tags, want: "aws:rds:failover-db-cluster has no equivalent"},
 		{action: "rds:failover-db-cluster", target: tags, mapped: "leader", want: "process leader kill"},
 	} {

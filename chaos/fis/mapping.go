@@ -56,6 +56,24 @@ var outageMappings = map[string]faultMapping{
 	},
 }
 
+// callEffects holds the effects of the actions that make calls of AWS operations fail.
+var callEffects = map[string]string{
+	"aws:fis:inject-api-throttle-error":    "throttle",
+	"aws:fis:inject-api-internal-error":    "status 500",
+	"aws:fis:inject-api-unavailable-error": "status 503",
+}
+
+// callFaults returns the text of a fault for each operation of such an action.
+func callFaults(effect string, take func(name string) string) []string {
+	service := take("service")
+	var targets []string
+	for operation := range strings.SplitSeq(take("operations"), ",") {
+		targets = append(targets, strings.TrimSuffix(service+":"+strings.TrimSpace(operation), ":"))
+	}
+	mapping := faultMapping{fault: "calls TARGET " + effect + " Percentage%", defaults: map[string]string{"Percentage": "100"}}
+	return mapping.faults(targets, take)
+}
+
 var (
 	kill    = faultMapping{fault: "process TARGET kill"}
 	latency = faultMapping{

@@ -14,6 +14,7 @@ import (
 
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/internal/requestfeed"
 )
 
 // statusError is the error for an HTTP response with a status of 400 or above.
@@ -48,6 +49,9 @@ func (l *Load) callAPIGateway(ctx context.Context, node Member, method, path, in
 	req.Header.Set("User-Agent", l.userAgent)
 	// The cluster's API address chooses a node for each connection, so every request should meet that choice.
 	req.Close = node.API == l.cfg.API
+	if node.Name == history.Nodes {
+		req.Header.Set(requestfeed.MeasuredHeader, "true")
+	}
 	if invocation != "" {
 		req.Header.Set("amz-sdk-invocation-id", invocation)
 	}

@@ -2,7 +2,9 @@ package sim
 
 import (
 	"fmt"
+	"math"
 	"testing"
+	"time"
 
 	"github.com/posternhq/postern/chaos/experiment"
 )
@@ -66,5 +68,15 @@ func TestErrorsOfServices(t *testing.T) {
 				t.Errorf("%s: there were %d %s in %d seconds, want 10 per second", c.fault, n, s.Label, c.seconds)
 			}
 		}
+	}
+}
+
+// Each edge is late by its own time, and keeps its lease as long as that time is within its bound.
+func TestLateSnapshots(t *testing.T) {
+	cluster := experiment.Cluster{MaxStaleness: experiment.StalenessBounds{experiment.AllEdges: 8 * time.Second}}
+	_, got := probeDuring(t, Config{Cluster: cluster}, "snapshots edges late 4s 2s", 16,
+		"staleness: edge1 max", "staleness: edge2 max", "errors: edges")
+	if math.Abs(got[0]-2300) > 300 || math.Abs(got[1]-6300) > 300 || got[2] != 0 {
+		t.Errorf("got the two delays and the errors %v, want up to a sample more than 2s and 6s, and no error", got)
 	}
 }

@@ -13,6 +13,8 @@ const (
 	CauseCannotCommit Cause = "cannot-commit"
 	// CauseContentLost means that no reachable node has the content of a stored object.
 	CauseContentLost Cause = "content-lost"
+	// CauseInjected means that a fault has refused the call, which has had no effect.
+	CauseInjected Cause = "injected"
 	// CauseMalformedARN means that a member which must be the ARN of a load balancer or a target group is none.
 	CauseMalformedARN Cause = "malformed-arn"
 	// CauseNoResourcePolicy means that a private API cannot be deployed without a resource policy.

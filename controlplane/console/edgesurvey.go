@@ -7,6 +7,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/internal/display/progress"
+	"github.com/posternhq/postern/internal/fault"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -53,7 +54,7 @@ func (v *visit) surveyEdges() edgeSurvey {
 
 func outagesOf(status *adminv1.StatusResponse) (outages []string) {
 	for _, f := range status.GetDns().GetFaults() {
-		if f.GetOutage() != "" {
+		if f.GetOutage() != "" && !fault.IsRecordOfCalls(f) {
 			outages = append(outages, f.GetOutage())
 		}
 	}

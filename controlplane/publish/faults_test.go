@@ -1,6 +1,7 @@
 package publish_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -49,5 +50,34 @@ func TestSpoiledSnapshots(t *testing.T) {
 				t.Errorf("the edge has deployment %s", got)
 			}
 		})
+	}
+}
+
+func TestLateSnapshots(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 1)
+	l.commit(deployed("aaaaaaaaaa", "d1", allow))
+	early, late := l.joined("edge-1", nil), l.joined("edge-2", nil)
+	l.reached(0)
+	old := late.Index()
+	// The first edge is 50 ms late, and the second two hours.
+	f, err := fault.Parse("snapshots edge-1,edge-2 late 1h50ms 1h")
+	if err != nil {
+		t.Fatal(err)
+	}
+	faults := l.nodes[0].faults
+	faults.Hold(fault.Leased{ID: "1", Fault: f})
+	var index uint64
+	for i := range 100 {
+		index = l.commit(deployed("aaaaaaaaaa", fmt.Sprint("v", i), allow))
+	}
+	poll.Until(t, "only the second edge blocks the wait", func() bool { return len(l.wait(index, 100*time.Millisecond).GetBlocking()) == 1 })
+	if early.Index() < index || late.Index() != old || faults.Hits()["1"] == 0 {
+		t.Errorf("the edges have the versions %d and %d after the hits %v, want %d and %d", early.Index(), late.Index(), faults.Hits(), index, old)
+	}
+	faults.Hold()
+	l.reached(index)
+	if got := late.table.Load().API("aaaaaaaaaa").Stage("prod").DeploymentID; got != "v99" {
+		t.Errorf("after the fault, the edge has the deployment %s, want v99", got)
 	}
 }

@@ -60,6 +60,8 @@ type subscription struct {
 	recorded atomic.Pointer[syncv1.Recorded]
 	// corrupted is true if a fault has corrupted a snapshot on this stream.
 	corrupted bool
+	// late holds the snapshots that a fault delays, oldest first. Only the sending goroutine uses it.
+	late []lateSnapshot
 
 	mu sync.Mutex
 	// stopErr is the reason for ending the stream. It is set only once.
@@ -241,14 +243,18 @@ func (s *subscription) sendLoop(ctx context.Context, hashes map[string][]byte) e
 			pending = s.p.clients.lastConfirmation(s.carrier)
 		}
 		index, due, moved := s.feed.currentAndDueIndex()
-		if sent := s.sent.Load(); s.readyForSnapshot() && (due > sent || pending.requiredIndex > sent && index >= pending.requiredIndex) {
-			d, err := s.scope.deliverySince(sent)
-			if err == nil {
-				err = s.sendSnapshot(d)
+		delay, delayChanged := s.p.cfg.Faults.SnapshotDelay(s.carrier.key.id)
+		if delay > 0 {
+			var proof heartbeatConfirmation
+			if proof, err = s.sendLate(delay); proof.seq > proven.seq {
+				pending = proof
 			}
-			if err != nil {
-				return err
-			}
+		} else {
+			s.late = nil
+			err = s.sendIfDue(index, due, pending.requiredIndex)
+		}
+		if err != nil {
+			return err
 		}
 		holds := pending.seq > proven.seq && s.sent.Load() >= pending.requiredIndex
 		if holds {
@@ -281,7 +287,11 @@ func (s *subscription) sendLoop(ctx context.Context, hashes map[string][]byte) e
 			// heartbeat confirmation names, and is only waiting for the client to acknowledge it.
 			moved = nil
 		}
-		switch on.Wait(ctx, max(tick.Sub(on.Now()), 0), s.p.stopped, s.wake, moved) {
+		if delay > 0 {
+			// No new version is urgent, but the end of the fault is.
+			moved = delayChanged
+		}
+		switch on.Wait(ctx, min(max(tick.Sub(on.Now()), 0), s.timeUntilLateSnapshot(delay)), s.p.stopped, s.wake, moved) {
 		case sched.Late:
 			idle = true
 		case sched.Ended:
@@ -295,6 +305,20 @@ func (s *subscription) sendLoop(ctx context.Context, hashes map[string][]byte) e
 			return errStopping
 		}
 	}
+}
+
+// sendIfDue sends the feed's version index if the client lacks the version due, or the version that its lease requires.
+func (s *subscription) sendIfDue(index, due, required uint64) error {
+	sent := s.sent.Load()
+	isNeeded := due > sent || required > sent && index >= required
+	if !isNeeded || !s.readyForSnapshot() {
+		return nil
+	}
+	d, err := s.scope.deliverySince(sent)
+	if err != nil {
+		return err
+	}
+	return s.sendSnapshot(d)
 }
 
 // keepaliveInterval returns how long a stream may be idle. It is longer than the interval of the client's heartbeats.

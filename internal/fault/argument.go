@@ -40,8 +40,9 @@ var (
 			return writeTime(f.Jitter)
 		}}
 	jitterBeforeShare = argument{name: jitter.name, optional: true, read: jitter.read, write: jitter.write,
-		isNext: func(word string) bool { return strings.HasSuffix(word, "%") }}
-	statusCode = argument{name: "STATUS", read: readStatus, write: func(f Fault) string { return strconv.Itoa(f.Status) }}
+		isNext: func(word string) bool { return strings.HasSuffix(word, "%") || word == first.after }}
+	statusCode  = argument{name: "STATUS", read: readStatus, write: func(f Fault) string { return strconv.Itoa(f.Status) }}
+	serverError = argument{name: statusCode.name, read: readServerError, write: statusCode.write}
 
 	howFar = argument{name: "TIME", read: readJump, write: func(f Fault) string {
 		if f.Time < 0 {
@@ -51,6 +52,7 @@ var (
 	}}
 	share   = argument{name: "PERCENT", read: readPercent, write: writePercent}
 	perhaps = argument{name: "PERCENT", optional: true, read: readPercent,
+		isNext: func(word string) bool { return word == first.after },
 		absent: func(f *Fault) { f.Percent = 100 },
 		write: func(f Fault) string {
 			if f.Percent == 100 {
@@ -135,6 +137,14 @@ func readStatus(f *Fault, word string) error {
 	}
 	f.Status = status
 	return nil
+}
+
+// readServerError accepts only the statuses for which every service of AWS has an error code.
+func readServerError(f *Fault, word string) error {
+	if word != "500" && word != "503" {
+		return errors.New("must be 500 or 503; the effect throttle gives each service's own status for throttling")
+	}
+	return readStatus(f, word)
 }
 
 func readFirst(f *Fault, word string) error {

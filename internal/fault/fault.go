@@ -43,9 +43,11 @@ const (
 	Peering Kind = "peering"
 	// Attachment affects the attachment of a VPC to a transit gateway.
 	Attachment Kind = "attachment"
+	// Calls affects the calls of AWS operations, such as CreateDeployment.
+	Calls Kind = "calls"
 )
 
-var outageKinds = []Kind{Zone, Region, Endpoint, Target, Function, Peering, Attachment}
+var outageKinds = []Kind{Zone, Region, Endpoint, Target, Function, Peering, Attachment, Calls}
 
 // Effect is how a fault breaks its target.
 type Effect string
@@ -85,6 +87,8 @@ const (
 	Lag          Effect = "lag"
 	Late         Effect = "late"
 	Respond      Effect = "status"
+	Throttle     Effect = "throttle"
+	Quotas       Effect = "quotas"
 )
 
 // Fault describes one fault, such as a delayed link or a full disk. In a Fault from Parse, the fields that
@@ -102,7 +106,7 @@ type Fault struct {
 	// Time is the duration for Delay, Slow, Loop, Lag and Late, or the size of a clock's jump, which may be
 	// negative.
 	Time time.Duration
-	// Jitter is how much a Delay or Slow may vary in either direction.
+	// Jitter is how much a Delay, Slow or Late may vary in either direction.
 	Jitter time.Duration
 	// Percent is the percentage of traffic or operations that is affected.
 	Percent float64
@@ -111,8 +115,8 @@ type Fault struct {
 	Bytes int64
 	// Factor is the speed of a Clock with the effect Rate.
 	Factor float64
-	// First limits a Backend fault to the first N requests that each edge sends, where N is its value. Zero
-	// means all requests.
+	// First limits a Backend fault to the first N requests that each edge sends, and a Calls fault to the first N calls
+	// at each node. Zero means all requests.
 	First int64
 	// Status is the HTTP status for the effect Respond.
 	Status int

@@ -73,7 +73,13 @@ var forms = map[Kind]map[Effect]form{
 		Jump: {[]argument{howFar}, MayFail, itsTargets, ifSmallSkew, Simulated, "the process was not running"},
 		Rate: {[]argument{factor}, MayFail, itsTargets, ifSmallSkew, Simulated, "the clock kept its normal speed"},
 	},
-	Snapshots:   {Corrupt: badSnapshots, Unsigned: badSnapshots, Uncompilable: badSnapshots, Old: badSnapshots},
+	Snapshots: {
+		Corrupt:      badSnapshots,
+		Unsigned:     badSnapshots,
+		Uncompilable: badSnapshots,
+		Old:          badSnapshots,
+		Late:         {[]argument{howLong, jitter}, noHop, itsReceivers, never, Simulated, noSnapshot},
+	},
 	Certificate: {Expired: badCertificate, WrongName: badCertificate},
 	Backend: {
 		Slow:   {[]argument{howLong, first}, MayFail, noPart, ifShort, Slows, noCall},
@@ -97,6 +103,12 @@ var forms = map[Kind]map[Effect]form{
 	// A link does not speak HTTP, so it has no status.
 	Peering:    linkOutages(Unseen),
 	Attachment: linkOutages(Unseen),
+	Calls: {
+		Quotas:   {nil, noHop, noPart, never, 0, noExcess},
+		Throttle: {[]argument{perhaps, first}, noHop, noPart, never, 0, noAWSCall},
+		Respond:  {[]argument{serverError, perhaps, first}, noHop, noPart, never, 0, noAWSCall},
+		Slow:     {[]argument{howLong, jitterBeforeShare, perhaps, first}, noHop, noPart, never, Slows, noAWSCall},
+	},
 }
 
 var (
@@ -131,6 +143,8 @@ const (
 	noQuery        = "no query for such a name reached the name servers; check the spelling, and whether a cache answered instead"
 	noChange       = "no change of such a name was committed while it lasted; check the spelling, and make the change after this step"
 	noRequest      = "no request went through it; check that your client uses it while the fault lasts"
+	noAWSCall      = "no client made such a call; name your program after --, and check that it calls this cluster"
+	noExcess       = "no program of yours called API Gateway while it lasted; name that program after --"
 	noInterface    = "no endpoint got a network interface there while it lasted; " +
 		"check the region or zone, and create the endpoint after this step"
 )

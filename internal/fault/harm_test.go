@@ -19,10 +19,12 @@ var accountedOtherwise = map[Kind][]Effect{
 	Function:   {Down, Slow, Respond},
 	Peering:    {Down, Slow},
 	Attachment: {Down, Slow},
+	// No request to an API calls an operation of AWS through the nodes' API address.
+	Calls: {Quotas, Throttle, Respond, Slow},
 	// These faults matter only while they keep a process from running, or from having the current version. The
 	// explanation then lists the process as unchecked.
 	Process:     {Kill, Pause, Loop, Memory},
-	Snapshots:   {Corrupt, Unsigned, Uncompilable, Old},
+	Snapshots:   {Corrupt, Unsigned, Uncompilable, Old, Late},
 	Certificate: {Expired, WrongName},
 	Disk:        {Slow, Hang, Full, ReadError, Torn, Lost, Flip},
 }

@@ -77,7 +77,7 @@ func (s *Set) hitIf(applied func(Fault) bool) {
 	}
 }
 
-// HitSnapshots counts a snapshot for the named process that a fault with this effect has damaged.
+// HitSnapshots counts a snapshot for the named process that a fault with this effect has damaged or delayed.
 func (s *Set) HitSnapshots(process string, effect Effect) {
 	s.hitIf(func(f Fault) bool { return f.Kind == Snapshots && f.Effect == effect && slices.Contains(f.On, process) })
 }

@@ -41,15 +41,28 @@ func checkOutageTarget(kind Kind, word string) error {
 		return fmt.Errorf("%q: must be a region, such as %s", word, examples[Region])
 	case word == "," || word == "":
 		return fmt.Errorf("the target is missing after %q, such as %s", kind, examples[kind])
+	case kind == Calls:
+		return checkCallTarget(word)
 	}
 	return nil
 }
 
-// OutageID returns the ID under which the cluster stores an outage. A target has only one outage at a time.
-func (f Fault) OutageID() string { return string(f.Kind) + "/" + f.On.String() }
+// OutageID returns the ID under which the cluster stores an outage. A resource has only one outage at a time, whereas
+// calls can be both slow and throttled.
+func (f Fault) OutageID() string {
+	id := string(f.Kind) + "/" + f.On.String()
+	if f.Kind == Calls {
+		return id + "/" + string(f.Effect)
+	}
+	return id
+}
 
 // Outage returns the effect of an outage. The caller must add what the outage affects.
 func (f Fault) Outage() *outagev1.Outage {
+	if f.Kind == Calls {
+		// Nodes read the text. Without a share, the outage means nothing to edges, or to the nodes of earlier releases.
+		return &outagev1.Outage{Fault: f.String()}
+	}
 	return &outagev1.Outage{
 		Fault:       f.String(),
 		Share:       cmp.Or(f.Percent, 100) / 100,

@@ -132,8 +132,14 @@ func (p *parser) fault() (f Fault, err error) {
 	if !ok {
 		return f, oneOf("the effect", word, slices.Sorted(maps.Keys(effects)))
 	}
+	if f.Effect == Quotas && !f.SelectsService(QuotasService) {
+		return f, fmt.Errorf("only %s has quotas; use throttle for %s", QuotasService, f.On)
+	}
 	for _, a := range row.arguments {
 		if a.after != "" && p.peek() != a.after || a.isNext != nil && a.isNext(p.peek()) {
+			if a.absent != nil {
+				a.absent(&f)
+			}
 			continue
 		} else if a.after != "" {
 			p.next()
@@ -221,6 +227,7 @@ var examples = map[Kind]string{
 	Target:      "10.0.1.20",
 	Function:    "orders",
 	Peering:     "pcx-0123456789abcdef0",
+	Calls:       "apigateway:CreateDeployment",
 	Attachment:  "tgw-attach-0123456789abcdef0",
 }
 

@@ -62,7 +62,7 @@ func TestParse(t *testing.T) {
 // An error names the invalid word and the possible alternatives.
 func TestParseErrors(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                         "what is faulty is missing: attachment, backend, certificate, clock, disk, dns, endpoint, endpoints, function",
+		"":                         "what is faulty is missing: attachment, backend, calls, certificate, clock, disk, dns, endpoint",
 		"disc n1 hang":             `"disc": must be attachment, backend,`,
 		"disk":                     `the target is missing after "disk", such as leader`,
 		"disk hang":                `the target is missing after "disk"`,
@@ -112,6 +112,8 @@ func anyFault(t *rapid.T) Fault {
 		f.On = Targets{rapid.SampledFrom([]string{"all", "ns3", "a.b", "*.a.b@ns4"}).Draw(t, "place")}
 	case Endpoints:
 		f.On = Targets{rapid.SampledFrom([]string{"all", "us-west-2", "us-gov-east-1a"}).Draw(t, "region")}
+	case Calls:
+		f.On = Targets{rapid.SampledFrom([]string{"apigateway", "apigateway:CreateDeployment"}).Draw(t, "calls")}
 	case Zone:
 		f.On = Targets{"us-west-2a"}
 	case Region:
@@ -135,6 +137,9 @@ func anyFault(t *rapid.T) Fault {
 			f.Percent = rapid.Float64Range(1e-9, 100).Draw(t, "percent")
 		case statusCode.name:
 			f.Status = rapid.IntRange(400, 599).Draw(t, "status")
+			if f.Kind == Calls {
+				f.Status = rapid.SampledFrom([]int{500, 503}).Draw(t, "server error")
+			}
 		case size.name:
 			f.Bytes = rapid.Int64Range(1, 1<<53).Draw(t, "size")
 		case factor.name:

@@ -116,3 +116,9 @@ func Recorded(r *adminv1.DnsFault) (Fault, bool) {
 	return f, again.GetKind() == r.GetKind() && again.GetPlace() == r.GetPlace() &&
 		again.GetName() == r.GetName() && again.GetZone() == r.GetZone()
 }
+
+// IsRecordOfCalls reports whether a stored fault has the kind Calls, and so concerns only the nodes.
+func IsRecordOfCalls(r *adminv1.DnsFault) bool {
+	f, _ := Recorded(r)
+	return f.Kind == Calls
+}

@@ -189,7 +189,7 @@ func (s *Set) List() ([]Leased, time.Duration) {
 	return slices.Clone(faults), max(0, time.Until(s.until))
 }
 
-// Snapshots returns the effect of the active fault on the snapshots that a process receives, and a channel
+// Snapshots returns the effect of the active fault that damages the snapshots that a process receives, and a channel
 // that is closed when that effect may have changed. Without a fault, both are zero.
 func (s *Set) Snapshots(process string) (Effect, <-chan struct{}) {
 	if s == nil {
@@ -197,11 +197,31 @@ func (s *Set) Snapshots(process string) (Effect, <-chan struct{}) {
 	}
 	now := s.now.Load()
 	for _, f := range now.list() {
-		if f.Fault.Kind == Snapshots && slices.Contains(f.Fault.On, process) {
+		if f.Fault.Kind == Snapshots && f.Fault.Effect != Late && slices.Contains(f.Fault.On, process) {
 			return f.Fault.Effect, now.changed
 		}
 	}
 	return "", nil
+}
+
+// SnapshotDelay is like Snapshots, for the time by which versions reach a process late. The jitter spreads a fault's targets
+// evenly, so that no two of them switch at the same moment.
+func (s *Set) SnapshotDelay(process string) (delay time.Duration, changed <-chan struct{}) {
+	if s == nil {
+		return 0, nil
+	}
+	now := s.now.Load()
+	for _, leased := range now.list() {
+		f := leased.Fault
+		position := slices.Index(f.On, process)
+		if f.Kind != Snapshots || f.Effect != Late || position < 0 {
+			continue
+		}
+		last := len(f.On) - 1
+		delay = max(delay, f.Time+f.Jitter/time.Duration(max(last, 1))*time.Duration(2*position-last))
+		changed = now.changed
+	}
+	return delay, changed
 }
 
 // adjustClock sets the offset and speed of this process's clock, if the clock faults in after differ from

@@ -25,6 +25,10 @@ const Path = "/requests"
 // LoadAgent begins the User-Agent of the built-in load of experiments. A Feed omits that load, which records itself.
 const LoadAgent = "postern-chaos/"
 
+// MeasuredHeader marks those of the load's AWS calls that stand for a user's, and therefore meet the faults of calls. Its other
+// calls check the guarantees.
+const MeasuredHeader = "X-Postern-Measured"
+
 // IsHealthCheck reports whether a User-Agent is that of a load balancer's or Route 53's health checks.
 func IsHealthCheck(agent string) bool {
 	return strings.HasPrefix(agent, "ELB-HealthChecker/") || strings.HasPrefix(agent, "Amazon-Route53-Health-Check-Service")

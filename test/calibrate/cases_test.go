@@ -74,6 +74,7 @@ var calibrations = []calibration{
 	{fault: "snapshots edges unsigned"},
 	{fault: "snapshots edges uncompilable"},
 	{fault: "snapshots edges old"},
+	{fault: "snapshots edges late 2s 1s"},
 	{fault: "certificate edge1 expired"},
 	{fault: "certificate follower wrong-name"},
 
@@ -94,6 +95,12 @@ var calibrations = []calibration{
 	{fault: "endpoint " + someEndpoint + " down"},
 	{fault: "endpoint " + someEndpoint + " slow 300ms"},
 	{fault: "endpoint " + someEndpoint + " status 503"},
+
+	{fault: "calls apigateway throttle", known: known(writes, errorRate, 100, 100)},
+	{fault: "calls apigateway status 503", known: known(writes, errorRate, 100, 100)},
+	{fault: "calls all slow 300ms"},
+	// The client's writes stay within the rates of these seconds. TestCalibratePrograms exceeds them.
+	{fault: "calls apigateway quotas", known: known(writes, errorRate, 0, 0)},
 
 	{background: slowNetwork, fault: "process leader kill", known: known(writes, recovery, 650, 850)},
 	{background: "links clients dns delay 50ms", fault: "links clients edges delay 50ms"},

@@ -93,6 +93,13 @@ func TestCalibratePrograms(t *testing.T) {
 		return
 	}
 	l := newLab(t)
+	runIfSelected(t, "calls apigateway quotas", func(t *testing.T) {
+		// One of the 16 deployments in these four seconds may pass.
+		answer, log := l.askAbout(t, "--fault", "calls apigateway quotas", "--for", "4s", "--interval", "250ms", "--", "sh", "testdata/deploy.sh")
+		if !strings.HasPrefix(answer, log.counts()) || log.failed < 14 || log.failed > 16 {
+			t.Errorf("the answer is %q, want about 15 failures and %q", answer, log.counts())
+		}
+	})
 	goClient := filepath.Join(t.TempDir(), "goclient")
 	must(t, shell("go build -o "+goClient+" ./testdata/goclient"))
 	programs := map[string][]string{

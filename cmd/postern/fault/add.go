@@ -31,6 +31,9 @@ func (addCmd) Help() string {
 Examples:
   postern fault add zone us-west-2a down -- ./my-test.sh
   postern fault add function orders status 503 10% --for 1m
+  postern fault add calls apigateway quotas -- ./deploy.sh
+  postern fault add calls apigateway:CreateDeployment throttle first 2
+  postern fault add snapshots edges late 10s 5s -- ./deploy.sh
   postern fault add dns ns3 lag 5m
   postern fault add dns ns2 down --for 10m
   postern fault add endpoints us-west-2a late 30s -- ./my-test.sh
@@ -53,7 +56,11 @@ response, and Postern's processes keep running.
   attachment ID       as for a peering connection; ID is the attachment of a VPC to a transit gateway
   dns NAME            down [PERCENT] | servfail [PERCENT] | slow TIME [PERCENT] | lag TIME | lost | reorder
   endpoints WHERE     late TIME
+  calls WHAT          quotas | throttle [PERCENT] [first N] | status 500 or 503 [PERCENT] [first N] |
+                      slow TIME [JITTER] [PERCENT] [first N]
 
+WHAT selects calls of the AWS API: all, a service such as ec2, or an operation such as apigateway:DeleteRestApi. With quotas,
+API Gateway's published rates apply.
 For dns, NAME is a name server (ns1 to ns4), a DNS name, a wildcard such as *.example.com, a name at one name server such as
 api.example.com@ns3, or all. While the fault is active, name servers do not answer (down), answer SERVFAIL, or answer
 late (slow). Changes committed during the fault arrive late (lag), never (lost) or out of order (reorder), even
@@ -70,7 +77,7 @@ The remaining faults require a cluster that was started with postern cluster up:
   disk WHO            slow TIME | hang | full | read-error [PERCENT] | torn [PERCENT] | lost [PERCENT] | flip [PERCENT]
   process WHO         kill | pause | loop TIME | memory SIZE
   clock WHO           jump +TIME or -TIME | rate FACTOR
-  snapshots WHO       corrupt | unsigned | uncompilable | old
+  snapshots WHO       corrupt | unsigned | uncompilable | old | late TIME [JITTER]
   certificate WHO     expired | wrong-name
   backend HOST:PORT   slow TIME [first N] | refuse [first N] | cut SIZE [first N]
 
@@ -85,8 +92,8 @@ retries. The rate of a link is in bytes per second. TCP hides some effects: lost
 twice or out of order, and corruption breaks the TLS connection. With reset, that percentage of the messages resets its
 TCP connection instead of arriving, but new connections are accepted.
 
-On a cluster that was not started with postern cluster up, --for is measured on the DNS clock, except for outages. If this
-command is killed there, the fault stays until postern fault clear.`
+On a cluster that was not started with postern cluster up, --for is measured on the DNS clock, except for outages and calls.
+If this command is killed there, the fault stays until postern fault clear.`
 }
 
 // Validate is called by kong.
@@ -164,6 +171,7 @@ func (c *addCmd) Run(ctx context.Context, g *cli.Globals) error {
 	case err != nil:
 		return err
 	default:
+		c.API = []string{"http://" + supervisor.State.Addresses.API}
 		if added, held, err = c.impose(ctx, g, supervisor, wanted); err != nil {
 			return err
 		}
@@ -182,7 +190,12 @@ func (c *addCmd) Run(ctx context.Context, g *cli.Globals) error {
 		return nil
 	case len(command) > 0:
 		say(g.Stderr, "until "+command[0]+" exits")
-		return held.during(ctx, func(context.Context) error { return cli.RunProgram(g, command) })
+		return held.during(ctx, func(ctx context.Context) error {
+			if wanted.Kind == fault.Calls {
+				defer c.reportCalls(ctx, g, wanted)
+			}
+			return cli.RunProgram(g, command)
+		})
 	}
 	say(g.Stdout, "until Ctrl-C")
 	return held.during(ctx, func(ctx context.Context) error { <-ctx.Done(); return nil })

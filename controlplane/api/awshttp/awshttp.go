@@ -39,6 +39,7 @@ import (
 	"github.com/posternhq/postern/controlplane/api/forward"
 	"github.com/posternhq/postern/controlplane/api/labhttp"
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/callfault"
 	"github.com/posternhq/postern/internal/aws/awsmodel"
 	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/fairshare"
@@ -132,6 +133,8 @@ type Config struct {
 	// Outages returns the outages that are in force. If it is set, Stopping must report whether the node is shutting down.
 	Outages  func() outage.List
 	Stopping func() bool
+	// CallFaults may be nil, and otherwise needs Stopping.
+	CallFaults *callfault.Injector
 	// ObserveCall is told the outcome of each call of an AWS client, possibly concurrently. It may be nil.
 	ObserveCall func(Call)
 	// Flows records the calls of services. It may be nil.
@@ -161,6 +164,7 @@ type Gateway struct {
 	admit           func(w http.ResponseWriter, r *http.Request, service, account, region, accessKeyID string) bool
 	anonymousDenial func(r *http.Request, account, region string) (string, error)
 	outages         func() outage.List
+	callFaults      *callfault.Injector
 	flows           *flow.Record
 	observeCall     func(Call)
 	stopping        func() bool
@@ -207,6 +211,7 @@ func New(cfg Config) (*Gateway, error) {
 		admit:           cfg.Admit,
 		anonymousDenial: cfg.AnonymousDenial,
 		outages:         cfg.Outages,
+		callFaults:      cfg.CallFaults,
 		flows:           cfg.Flows,
 		observeCall:     cfg.ObserveCall,
 		stopping:        cfg.Stopping,
@@ -371,6 +376,7 @@ func (g *Gateway) serveAWS(w http.ResponseWriter, r *http.Request) {
 	}
 	g.carryCall(r, c, to)
 	g.dropIfRegionIsLost(r, c, to)
+	c.mayMeetFaults = g.mayMeetFaults(r, c, to)
 	switch to.kind {
 	case toOwnService:
 		if operation := g.sharedOperation(r, c); operation != "" {

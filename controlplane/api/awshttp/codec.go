@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/callfault"
 	"github.com/posternhq/postern/internal/aws/awsmodel"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 )
@@ -78,13 +79,17 @@ func protocolOfService(desc protoreflect.ServiceDescriptor) *awsv1.Protocol {
 }
 
 // invoke calls the operation's gRPC method, and copies the response metadata to the HTTP headers.
-func (g *Gateway) invoke(
-	header http.Header, r *http.Request, c *callInfo, op *operation, in protoreflect.Message,
+func (c codec) invoke(
+	header http.Header, r *http.Request, call *callInfo, op *operation, in protoreflect.Message,
 ) (protoreflect.Message, *apierr.Error) {
+	described := callfault.Call{Service: c.model, Operation: op.name, IsEdgeOptimized: createsEdgeOptimizedAPI(in.Interface())}
+	if refusal := c.g.meetFaults(r, call, described); refusal != nil {
+		return nil, refusal
+	}
 	var md metadata.MD
 	out := op.out.New()
-	err := g.conn.Invoke(
-		metadata.NewOutgoingContext(r.Context(), c.metadata()),
+	err := c.g.conn.Invoke(
+		metadata.NewOutgoingContext(r.Context(), call.metadata()),
 		op.method,
 		in.Interface(),
 		out.Interface(),
@@ -115,7 +120,7 @@ func (c codec) callByName(
 	if err := read(data, in); err != nil {
 		return nil, err
 	}
-	return c.g.invoke(header, r, call, op, in)
+	return c.invoke(header, r, call, op, in)
 }
 
 // notImplementedError returns the error for an operation that exists on AWS but that Postern does not implement.

@@ -37,7 +37,7 @@ func (g *Gateway) forwardRequest(w http.ResponseWriter, r *http.Request, c *call
 	// The other server sends its own request ID.
 	w.Header().Del("x-amzn-RequestId")
 	delete(w.Header(), "x-amzn-RequestId")
-	if g.admit != nil && !g.admit(w, r, service, c.account, c.region, c.accessKey) {
+	if g.admit != nil && !g.admit(w, r, service, c.account, c.region, c.accessKey) || g.isRefusedByFault(w, r, c) {
 		return
 	}
 	if c.accessKey != "" && g.Serves("cloudformation") && r.Header.Get(forward.AccountHeader) == "" {
@@ -79,6 +79,9 @@ func (g *Gateway) serveS3(w http.ResponseWriter, r *http.Request, c *callInfo) {
 	}
 	if refusal := g.checkAnonymousS3Access(r, c); refusal != nil {
 		g.writeS3Error(w, r, c, refusal)
+		return
+	}
+	if g.isRefusedByFault(w, r, c) {
 		return
 	}
 	setExactCaseHeader(w.Header(), "x-amz-request-id", c.requestID)

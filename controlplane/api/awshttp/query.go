@@ -59,7 +59,7 @@ func (s *queryService) callOperation(header http.Header, r *http.Request, c *cal
 	if bad := tree.readMessage(in, ""); bad != nil {
 		return nil, bad
 	}
-	out, err := s.g.invoke(header, r, c, op, in)
+	out, err := s.invoke(header, r, c, op, in)
 	if err != nil {
 		return nil, err
 	}

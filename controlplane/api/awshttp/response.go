@@ -56,7 +56,7 @@ func (g *Gateway) writeError(w http.ResponseWriter, r *http.Request, c *callInfo
 	recordFailure(w, c, e)
 	status, code := e.Answer(protocol.GetKind())
 	message := errorMessage(r, e)
-	if e.Kind == apierr.KindInternal {
+	if e.Kind == apierr.KindInternal && e.Cause != apierr.CauseInjected {
 		g.logger.ErrorContext(r.Context(), "request failed inside", "request_id", c.requestID, "code", code, "error", e.Message,
 			"method", r.Method, "path", r.URL.Path)
 		message = "An internal error has occurred; see the node's log for request id " + c.requestID
@@ -131,7 +131,7 @@ func setExactCaseHeader(header http.Header, name, value string) { header[name] =
 // errorMessage returns the message for the response to a request. An SDK shows only the error of its last attempt, which must
 // therefore not suggest that the whole call had no effect.
 func errorMessage(r *http.Request, e *apierr.Error) string {
-	if e.Kind != apierr.KindUnavailable || r.Method == http.MethodGet || !isSDKRetry(r) {
+	if e.Kind != apierr.KindUnavailable || e.Cause == apierr.CauseInjected || r.Method == http.MethodGet || !isSDKRetry(r) {
 		return e.Message
 	}
 	return e.Message + " (this was a retry, and the outcome of the earlier attempts is unknown: a write may still take effect)"

@@ -108,7 +108,7 @@ func (s *restService) callOperation(
 	if err != nil {
 		return nil, nil, err
 	}
-	out, err := s.g.invoke(header, r, c, to.operation, in)
+	out, err := s.invoke(header, r, c, to.operation, in)
 	return to.operation, out, err
 }
 

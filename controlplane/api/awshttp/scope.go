@@ -35,6 +35,9 @@ type callInfo struct {
 
 	// action is the parameter Action of a query protocol, once the body has been read.
 	action string
+	// mayMeetFaults is true until the call has met the faults, if there are any. injected is their error, or nil.
+	mayMeetFaults bool
+	injected      *apierr.Error
 	// failure is the error with which Postern has responded, or nil.
 	failure *apierr.Error
 }

@@ -23,6 +23,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/ask"
+	"github.com/posternhq/postern/controlplane/callfault"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/dnschange"
 	"github.com/posternhq/postern/controlplane/state"
@@ -90,6 +91,8 @@ type Config struct {
 	OtherNodes func(context.Context) ([]string, error)
 	// Flows is this node's part of the record of flows. If it is nil, the service creates one.
 	Flows *flow.Record
+	// CallFaults counts the calls that faults have affected at this node. It may be nil.
+	CallFaults *callfault.Injector
 	// AllowReset permits the Reset operation, which deletes all resources. It is set only with --auth=none.
 	AllowReset bool
 	// LoadExisting implements the operation of that name. It is set only with --auth=none.

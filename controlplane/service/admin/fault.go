@@ -85,6 +85,9 @@ func (a *server) ListDnsFaults(ctx context.Context, req *adminv1.ListDnsFaultsRe
 	if req.GetWithImpacts() {
 		response.Impacts = findImpacts(v)
 	}
+	if req.GetCallsOf() != "" {
+		a.addAffectedCalls(ctx, req, response)
+	}
 	return response, nil
 }
 
@@ -135,7 +138,7 @@ func (a *server) ClearDnsFaults(ctx context.Context, req *adminv1.ClearDnsFaults
 	switch {
 	case err != nil, len(cleared) == 0:
 	case slices.ContainsFunc(cleared, func(f *adminv1.DnsFault) bool { return f.GetOutage() != "" }):
-		a.awaitOutages(ctx, index)
+		a.awaitOutages(ctx, index, cleared...)
 	default:
 		a.followed(ctx, index)
 	}

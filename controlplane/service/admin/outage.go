@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/posternhq/postern/controlplane/apierr"
@@ -45,15 +46,22 @@ func (a *server) setOutage(ctx context.Context, req *adminv1.SetDnsFaultRequest)
 	if err != nil {
 		return nil, err
 	}
-	a.awaitOutages(ctx, index)
+	a.awaitOutages(ctx, index, describeOutage(record, a.cfg.Now()))
 	return &adminv1.SetDnsFaultResponse{Fault: describeOutage(record, a.cfg.Now()), Index: index}, nil
 }
 
 // outageTimeout limits how long a change of the outages waits for edges. An edge that is down must not prevent faults.
 const outageTimeout = 2 * time.Second
 
-// awaitOutages gives the edges and DNS servers time to apply a version that has changed the outages.
-func (a *server) awaitOutages(ctx context.Context, index uint64) {
+// awaitOutages gives the processes that apply some faults time to get the version that has changed them.
+func (a *server) awaitOutages(ctx context.Context, index uint64, changed ...*adminv1.DnsFault) {
+	others := slices.DeleteFunc(slices.Clone(changed), fault.IsRecordOfCalls)
+	if len(others) < len(changed) {
+		a.listFaultsAtOtherNodes(ctx, "")
+	}
+	if len(others) == 0 {
+		return
+	}
 	ctx, cancel := context.WithTimeout(ctx, outageTimeout)
 	defer cancel()
 	a.followed(ctx, index)

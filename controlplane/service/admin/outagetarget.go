@@ -20,6 +20,9 @@ import (
 func resolveOutageTarget(v *state.View, f fault.Fault, o *outagev1.Outage) error {
 	name := f.On[0]
 	switch f.Kind {
+	case fault.Calls:
+		// The parser has checked the target.
+		return nil
 	case fault.Zone:
 		o.Zone = name
 		return requireAmong(name, zonesInUse(v), "no subnet is in the zone %s")

@@ -3201,7 +3201,11 @@ func (x *SetDnsFaultResponse) GetIndex() uint64 {
 type ListDnsFaultsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Whether to list the resources that outages affect.
-	WithImpacts   bool `protobuf:"varint,200,opt,name=with_impacts,json=withImpacts,proto3" json:"with_impacts,omitempty"`
+	WithImpacts bool `protobuf:"varint,200,opt,name=with_impacts,json=withImpacts,proto3" json:"with_impacts,omitempty"`
+	// The ID of a fault of the kind `calls` whose calls are to be counted.
+	CallsOf string `protobuf:"bytes,201,opt,name=calls_of,json=callsOf,proto3" json:"calls_of,omitempty"`
+	// Whether to count only the calls at this node.
+	Local         bool `protobuf:"varint,202,opt,name=local,proto3" json:"local,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3243,10 +3247,28 @@ func (x *ListDnsFaultsRequest) GetWithImpacts() bool {
 	return false
 }
 
+func (x *ListDnsFaultsRequest) GetCallsOf() string {
+	if x != nil {
+		return x.CallsOf
+	}
+	return ""
+}
+
+func (x *ListDnsFaultsRequest) GetLocal() bool {
+	if x != nil {
+		return x.Local
+	}
+	return false
+}
+
 type ListDnsFaultsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Faults        []*DnsFault            `protobuf:"bytes,1,rep,name=faults,proto3" json:"faults,omitempty"`
-	Impacts       []*Impact              `protobuf:"bytes,200,rep,name=impacts,proto3" json:"impacts,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Faults  []*DnsFault            `protobuf:"bytes,1,rep,name=faults,proto3" json:"faults,omitempty"`
+	Impacts []*Impact              `protobuf:"bytes,200,rep,name=impacts,proto3" json:"impacts,omitempty"`
+	// The calls that the fault calls_of has delayed or refused, by SERVICE:OPERATION.
+	AffectedCalls map[string]uint64 `protobuf:"bytes,201,rep,name=affected_calls,json=affectedCalls,proto3" json:"affected_calls,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// Whether a node has not reported its calls.
+	Incomplete    bool `protobuf:"varint,202,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3293,6 +3315,20 @@ func (x *ListDnsFaultsResponse) GetImpacts() []*Impact {
 		return x.Impacts
 	}
 	return nil
+}
+
+func (x *ListDnsFaultsResponse) GetAffectedCalls() map[string]uint64 {
+	if x != nil {
+		return x.AffectedCalls
+	}
+	return nil
+}
+
+func (x *ListDnsFaultsResponse) GetIncomplete() bool {
+	if x != nil {
+		return x.Incomplete
+	}
+	return false
 }
 
 // Impact describes what outages do to one resource.
@@ -9027,12 +9063,21 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x06outage\x18\a \x01(\tR\x06outage\"]\n" +
 	"\x13SetDnsFaultResponse\x120\n" +
 	"\x05fault\x18\x01 \x01(\v2\x1a.postern.admin.v1.DnsFaultR\x05fault\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05index\":\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\"m\n" +
 	"\x14ListDnsFaultsRequest\x12\"\n" +
-	"\fwith_impacts\x18\xc8\x01 \x01(\bR\vwithImpacts\"\x80\x01\n" +
+	"\fwith_impacts\x18\xc8\x01 \x01(\bR\vwithImpacts\x12\x1a\n" +
+	"\bcalls_of\x18\xc9\x01 \x01(\tR\acallsOf\x12\x15\n" +
+	"\x05local\x18\xca\x01 \x01(\bR\x05local\"\xc7\x02\n" +
 	"\x15ListDnsFaultsResponse\x122\n" +
 	"\x06faults\x18\x01 \x03(\v2\x1a.postern.admin.v1.DnsFaultR\x06faults\x123\n" +
-	"\aimpacts\x18\xc8\x01 \x03(\v2\x18.postern.admin.v1.ImpactR\aimpacts\"P\n" +
+	"\aimpacts\x18\xc8\x01 \x03(\v2\x18.postern.admin.v1.ImpactR\aimpacts\x12b\n" +
+	"\x0eaffected_calls\x18\xc9\x01 \x03(\v2:.postern.admin.v1.ListDnsFaultsResponse.AffectedCallsEntryR\raffectedCalls\x12\x1f\n" +
+	"\n" +
+	"incomplete\x18\xca\x01 \x01(\bR\n" +
+	"incomplete\x1a@\n" +
+	"\x12AffectedCallsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"P\n" +
 	"\x06Impact\x12\x1a\n" +
 	"\bresource\x18\x01 \x01(\tR\bresource\x12\x12\n" +
 	"\x04down\x18\x02 \x01(\bR\x04down\x12\x16\n" +
@@ -9581,7 +9626,7 @@ func file_postern_admin_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_postern_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_postern_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 140)
+var file_postern_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 141)
 var file_postern_admin_v1_admin_proto_goTypes = []any{
 	(DependencyKind)(0),                   // 0: postern.admin.v1.DependencyKind
 	(Verdict)(0),                          // 1: postern.admin.v1.Verdict
@@ -9712,57 +9757,58 @@ var file_postern_admin_v1_admin_proto_goTypes = []any{
 	nil,                                   // 126: postern.admin.v1.Settings.IssuersEntry
 	nil,                                   // 127: postern.admin.v1.Settings.LoadBalancersEntry
 	nil,                                   // 128: postern.admin.v1.Settings.OrganizationsEntry
-	nil,                                   // 129: postern.admin.v1.EnsureClientResponse.InboundResolversEntry
-	nil,                                   // 130: postern.admin.v1.RealNetwork.EndpointPortsEntry
-	nil,                                   // 131: postern.admin.v1.ListDecisionsResponse.UnreachedEntry
-	nil,                                   // 132: postern.admin.v1.TryPolicyResponse.UnreachedEntry
-	nil,                                   // 133: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
-	nil,                                   // 134: postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
-	nil,                                   // 135: postern.admin.v1.GetTrafficResponse.UnreachedEntry
-	nil,                                   // 136: postern.admin.v1.ReadLogsResponse.PagesEntry
-	nil,                                   // 137: postern.admin.v1.ReadLogsResponse.UnreachedEntry
-	nil,                                   // 138: postern.admin.v1.ExplainNameResponse.UnreachedEntry
-	nil,                                   // 139: postern.admin.v1.ExplainConnectionRequest.HeadersEntry
-	nil,                                   // 140: postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
-	nil,                                   // 141: postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
-	(*v1.RefusedProcess)(nil),             // 142: postern.sync.v1.RefusedProcess
-	(*v1.Certificate)(nil),                // 143: postern.sync.v1.Certificate
-	(*v11.DnsProfile)(nil),                // 144: postern.state.v1.DnsProfile
-	(*v11.Server)(nil),                    // 145: postern.state.v1.Server
-	(*v11.BalancerSocket)(nil),            // 146: postern.state.v1.BalancerSocket
-	(*v11.ServerPort)(nil),                // 147: postern.state.v1.ServerPort
-	(*v12.Decision)(nil),                  // 148: postern.edge.v1.Decision
-	(*v12.DecisionQuery)(nil),             // 149: postern.edge.v1.DecisionQuery
-	(*v12.PolicyTrial)(nil),               // 150: postern.edge.v1.PolicyTrial
-	(*v12.TrialResult)(nil),               // 151: postern.edge.v1.TrialResult
-	(*v12.CanaryQuery)(nil),               // 152: postern.edge.v1.CanaryQuery
-	(*v12.CacheCheck)(nil),                // 153: postern.edge.v1.CacheCheck
-	(*v12.Traffic)(nil),                   // 154: postern.edge.v1.Traffic
-	(*v12.LogQuery)(nil),                  // 155: postern.edge.v1.LogQuery
-	(*v13.Question)(nil),                  // 156: postern.dns.v1.Question
-	(*v13.Explanation)(nil),               // 157: postern.dns.v1.Explanation
-	(*v13.Routing)(nil),                   // 158: postern.dns.v1.Routing
-	(v14.Reason)(0),                       // 159: postern.hop.v1.Reason
-	(*v13.Progress)(nil),                  // 160: postern.dns.v1.Progress
-	(*v12.CanaryCounts)(nil),              // 161: postern.edge.v1.CanaryCounts
-	(*v12.LogPage)(nil),                   // 162: postern.edge.v1.LogPage
-	(*ListFlowsRequest)(nil),              // 163: postern.admin.v1.ListFlowsRequest
-	(*ReportFlowsRequest)(nil),            // 164: postern.admin.v1.ReportFlowsRequest
-	(*CheckFlowsRequest)(nil),             // 165: postern.admin.v1.CheckFlowsRequest
-	(*WatchOutagesRequest)(nil),           // 166: postern.admin.v1.WatchOutagesRequest
-	(*CheckRequest)(nil),                  // 167: postern.admin.v1.CheckRequest
-	(*LoadExistingRequest)(nil),           // 168: postern.admin.v1.LoadExistingRequest
-	(*ListFlowsResponse)(nil),             // 169: postern.admin.v1.ListFlowsResponse
-	(*ReportFlowsResponse)(nil),           // 170: postern.admin.v1.ReportFlowsResponse
-	(*CheckFlowsResponse)(nil),            // 171: postern.admin.v1.CheckFlowsResponse
-	(*WatchOutagesResponse)(nil),          // 172: postern.admin.v1.WatchOutagesResponse
-	(*CheckResponse)(nil),                 // 173: postern.admin.v1.CheckResponse
-	(*LoadExistingResponse)(nil),          // 174: postern.admin.v1.LoadExistingResponse
+	nil,                                   // 129: postern.admin.v1.ListDnsFaultsResponse.AffectedCallsEntry
+	nil,                                   // 130: postern.admin.v1.EnsureClientResponse.InboundResolversEntry
+	nil,                                   // 131: postern.admin.v1.RealNetwork.EndpointPortsEntry
+	nil,                                   // 132: postern.admin.v1.ListDecisionsResponse.UnreachedEntry
+	nil,                                   // 133: postern.admin.v1.TryPolicyResponse.UnreachedEntry
+	nil,                                   // 134: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
+	nil,                                   // 135: postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
+	nil,                                   // 136: postern.admin.v1.GetTrafficResponse.UnreachedEntry
+	nil,                                   // 137: postern.admin.v1.ReadLogsResponse.PagesEntry
+	nil,                                   // 138: postern.admin.v1.ReadLogsResponse.UnreachedEntry
+	nil,                                   // 139: postern.admin.v1.ExplainNameResponse.UnreachedEntry
+	nil,                                   // 140: postern.admin.v1.ExplainConnectionRequest.HeadersEntry
+	nil,                                   // 141: postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
+	nil,                                   // 142: postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	(*v1.RefusedProcess)(nil),             // 143: postern.sync.v1.RefusedProcess
+	(*v1.Certificate)(nil),                // 144: postern.sync.v1.Certificate
+	(*v11.DnsProfile)(nil),                // 145: postern.state.v1.DnsProfile
+	(*v11.Server)(nil),                    // 146: postern.state.v1.Server
+	(*v11.BalancerSocket)(nil),            // 147: postern.state.v1.BalancerSocket
+	(*v11.ServerPort)(nil),                // 148: postern.state.v1.ServerPort
+	(*v12.Decision)(nil),                  // 149: postern.edge.v1.Decision
+	(*v12.DecisionQuery)(nil),             // 150: postern.edge.v1.DecisionQuery
+	(*v12.PolicyTrial)(nil),               // 151: postern.edge.v1.PolicyTrial
+	(*v12.TrialResult)(nil),               // 152: postern.edge.v1.TrialResult
+	(*v12.CanaryQuery)(nil),               // 153: postern.edge.v1.CanaryQuery
+	(*v12.CacheCheck)(nil),                // 154: postern.edge.v1.CacheCheck
+	(*v12.Traffic)(nil),                   // 155: postern.edge.v1.Traffic
+	(*v12.LogQuery)(nil),                  // 156: postern.edge.v1.LogQuery
+	(*v13.Question)(nil),                  // 157: postern.dns.v1.Question
+	(*v13.Explanation)(nil),               // 158: postern.dns.v1.Explanation
+	(*v13.Routing)(nil),                   // 159: postern.dns.v1.Routing
+	(v14.Reason)(0),                       // 160: postern.hop.v1.Reason
+	(*v13.Progress)(nil),                  // 161: postern.dns.v1.Progress
+	(*v12.CanaryCounts)(nil),              // 162: postern.edge.v1.CanaryCounts
+	(*v12.LogPage)(nil),                   // 163: postern.edge.v1.LogPage
+	(*ListFlowsRequest)(nil),              // 164: postern.admin.v1.ListFlowsRequest
+	(*ReportFlowsRequest)(nil),            // 165: postern.admin.v1.ReportFlowsRequest
+	(*CheckFlowsRequest)(nil),             // 166: postern.admin.v1.CheckFlowsRequest
+	(*WatchOutagesRequest)(nil),           // 167: postern.admin.v1.WatchOutagesRequest
+	(*CheckRequest)(nil),                  // 168: postern.admin.v1.CheckRequest
+	(*LoadExistingRequest)(nil),           // 169: postern.admin.v1.LoadExistingRequest
+	(*ListFlowsResponse)(nil),             // 170: postern.admin.v1.ListFlowsResponse
+	(*ReportFlowsResponse)(nil),           // 171: postern.admin.v1.ReportFlowsResponse
+	(*CheckFlowsResponse)(nil),            // 172: postern.admin.v1.CheckFlowsResponse
+	(*WatchOutagesResponse)(nil),          // 173: postern.admin.v1.WatchOutagesResponse
+	(*CheckResponse)(nil),                 // 174: postern.admin.v1.CheckResponse
+	(*LoadExistingResponse)(nil),          // 175: postern.admin.v1.LoadExistingResponse
 }
 var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	8,   // 0: postern.admin.v1.Node.last_known:type_name -> postern.admin.v1.LastKnown
 	5,   // 1: postern.admin.v1.Place.rejections:type_name -> postern.admin.v1.Rejection
-	142, // 2: postern.admin.v1.Place.refusal:type_name -> postern.sync.v1.RefusedProcess
+	143, // 2: postern.admin.v1.Place.refusal:type_name -> postern.sync.v1.RefusedProcess
 	8,   // 3: postern.admin.v1.Place.last_known:type_name -> postern.admin.v1.LastKnown
 	41,  // 4: postern.admin.v1.DnsStatus.faults:type_name -> postern.admin.v1.DnsFault
 	3,   // 5: postern.admin.v1.StatusResponse.nodes:type_name -> postern.admin.v1.Node
@@ -9770,7 +9816,7 @@ var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	6,   // 7: postern.admin.v1.StatusResponse.dns:type_name -> postern.admin.v1.DnsStatus
 	123, // 8: postern.admin.v1.StatusResponse.unserved_balancers:type_name -> postern.admin.v1.UnservedBalancer
 	124, // 9: postern.admin.v1.StatusResponse.unserved:type_name -> postern.admin.v1.UnservedResources
-	142, // 10: postern.admin.v1.StatusResponse.refused:type_name -> postern.sync.v1.RefusedProcess
+	143, // 10: postern.admin.v1.StatusResponse.refused:type_name -> postern.sync.v1.RefusedProcess
 	4,   // 11: postern.admin.v1.WaitResponse.blocking:type_name -> postern.admin.v1.Place
 	4,   // 12: postern.admin.v1.WaitResponse.degraded:type_name -> postern.admin.v1.Place
 	11,  // 13: postern.admin.v1.WaitResponse.pending:type_name -> postern.admin.v1.PendingEffect
@@ -9778,8 +9824,8 @@ var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	3,   // 15: postern.admin.v1.ListPeersResponse.nodes:type_name -> postern.admin.v1.Node
 	20,  // 16: postern.admin.v1.RegisterPlacesRequest.places:type_name -> postern.admin.v1.PlaceRegistration
 	29,  // 17: postern.admin.v1.ListCertificatesResponse.holders:type_name -> postern.admin.v1.HeldCertificates
-	143, // 18: postern.admin.v1.HeldCertificates.certificates:type_name -> postern.sync.v1.Certificate
-	144, // 19: postern.admin.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
+	144, // 18: postern.admin.v1.HeldCertificates.certificates:type_name -> postern.sync.v1.Certificate
+	145, // 19: postern.admin.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
 	125, // 20: postern.admin.v1.Settings.functions:type_name -> postern.admin.v1.Settings.FunctionsEntry
 	126, // 21: postern.admin.v1.Settings.issuers:type_name -> postern.admin.v1.Settings.IssuersEntry
 	127, // 22: postern.admin.v1.Settings.load_balancers:type_name -> postern.admin.v1.Settings.LoadBalancersEntry
@@ -9793,176 +9839,177 @@ var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	41,  // 30: postern.admin.v1.SetDnsFaultResponse.fault:type_name -> postern.admin.v1.DnsFault
 	41,  // 31: postern.admin.v1.ListDnsFaultsResponse.faults:type_name -> postern.admin.v1.DnsFault
 	46,  // 32: postern.admin.v1.ListDnsFaultsResponse.impacts:type_name -> postern.admin.v1.Impact
-	41,  // 33: postern.admin.v1.ClearDnsFaultsResponse.cleared:type_name -> postern.admin.v1.DnsFault
-	58,  // 34: postern.admin.v1.EnsureClientResponse.mappings:type_name -> postern.admin.v1.AddressMapping
-	145, // 35: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
-	129, // 36: postern.admin.v1.EnsureClientResponse.inbound_resolvers:type_name -> postern.admin.v1.EnsureClientResponse.InboundResolversEntry
-	146, // 37: postern.admin.v1.EnsureClientResponse.balancer_sockets:type_name -> postern.state.v1.BalancerSocket
-	51,  // 38: postern.admin.v1.EnsureClientResponse.real_network:type_name -> postern.admin.v1.RealNetwork
-	130, // 39: postern.admin.v1.RealNetwork.endpoint_ports:type_name -> postern.admin.v1.RealNetwork.EndpointPortsEntry
-	147, // 40: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
-	145, // 41: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
-	63,  // 42: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
-	58,  // 43: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
-	62,  // 44: postern.admin.v1.KeepServerResponse.remote_clients:type_name -> postern.admin.v1.RemoteClient
-	61,  // 45: postern.admin.v1.KeepServerResponse.decisions:type_name -> postern.admin.v1.ClientDecision
-	145, // 46: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
-	148, // 47: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
-	149, // 48: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
-	148, // 49: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
-	131, // 50: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
-	150, // 51: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
-	151, // 52: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
-	132, // 53: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
-	152, // 54: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
-	89,  // 55: postern.admin.v1.AccessComparison.doubts:type_name -> postern.admin.v1.Doubt
-	133, // 56: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
-	134, // 57: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
-	75,  // 58: postern.admin.v1.GetCanaryCountsResponse.access:type_name -> postern.admin.v1.AccessComparison
-	153, // 59: postern.admin.v1.ReadRequestsRequest.cache_check:type_name -> postern.edge.v1.CacheCheck
-	79,  // 60: postern.admin.v1.ReadRequestsResponse.requests:type_name -> postern.admin.v1.ServedRequest
-	154, // 61: postern.admin.v1.GetTrafficResponse.traffic:type_name -> postern.edge.v1.Traffic
-	135, // 62: postern.admin.v1.GetTrafficResponse.unreached:type_name -> postern.admin.v1.GetTrafficResponse.UnreachedEntry
-	155, // 63: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
-	136, // 64: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
-	137, // 65: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
-	156, // 66: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
-	86,  // 67: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
-	138, // 68: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
-	157, // 69: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
-	139, // 70: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
-	93,  // 71: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
-	1,   // 72: postern.admin.v1.ExplainConnectionResponse.verdict:type_name -> postern.admin.v1.Verdict
-	140, // 73: postern.admin.v1.ExplainConnectionResponse.unasked_edges:type_name -> postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
-	90,  // 74: postern.admin.v1.ExplainConnectionResponse.survey:type_name -> postern.admin.v1.Survey
-	89,  // 75: postern.admin.v1.ExplainConnectionResponse.doubts:type_name -> postern.admin.v1.Doubt
-	92,  // 76: postern.admin.v1.Survey.dependencies:type_name -> postern.admin.v1.Dependency
-	158, // 77: postern.admin.v1.Survey.routing:type_name -> postern.dns.v1.Routing
-	92,  // 78: postern.admin.v1.Survey.client:type_name -> postern.admin.v1.Dependency
-	91,  // 79: postern.admin.v1.Survey.client_vpc_subnets:type_name -> postern.admin.v1.SurveyedSubnet
-	0,   // 80: postern.admin.v1.Dependency.kind:type_name -> postern.admin.v1.DependencyKind
-	94,  // 81: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
-	148, // 82: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
-	159, // 83: postern.admin.v1.Hop.reason:type_name -> postern.hop.v1.Reason
-	97,  // 84: postern.admin.v1.ListLabelsResponse.labels:type_name -> postern.admin.v1.Label
-	100, // 85: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
-	100, // 86: postern.admin.v1.ListWarningsResponse.gaps:type_name -> postern.admin.v1.Warning
-	38,  // 87: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
-	103, // 88: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
-	141, // 89: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
-	5,   // 90: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
-	160, // 91: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
-	108, // 92: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
-	109, // 93: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
-	118, // 94: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
-	118, // 95: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
-	161, // 96: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
-	162, // 97: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
-	2,   // 98: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
-	9,   // 99: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
-	12,  // 100: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
-	14,  // 101: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
-	16,  // 102: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
-	18,  // 103: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
-	21,  // 104: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
-	23,  // 105: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
-	25,  // 106: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
-	27,  // 107: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
-	31,  // 108: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
-	33,  // 109: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
-	35,  // 110: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
-	37,  // 111: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
-	42,  // 112: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
-	44,  // 113: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
-	47,  // 114: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
-	49,  // 115: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
-	52,  // 116: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
-	54,  // 117: postern.admin.v1.Admin.RouteFunctionCall:input_type -> postern.admin.v1.RouteFunctionCallRequest
-	56,  // 118: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
-	59,  // 119: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
-	64,  // 120: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
-	66,  // 121: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
-	68,  // 122: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
-	70,  // 123: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
-	72,  // 124: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
-	74,  // 125: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
-	80,  // 126: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
-	77,  // 127: postern.admin.v1.Admin.ReadRequests:input_type -> postern.admin.v1.ReadRequestsRequest
-	163, // 128: postern.admin.v1.Admin.ListFlows:input_type -> postern.admin.v1.ListFlowsRequest
-	164, // 129: postern.admin.v1.Admin.ReportFlows:input_type -> postern.admin.v1.ReportFlowsRequest
-	165, // 130: postern.admin.v1.Admin.CheckFlows:input_type -> postern.admin.v1.CheckFlowsRequest
-	166, // 131: postern.admin.v1.Admin.WatchOutages:input_type -> postern.admin.v1.WatchOutagesRequest
-	82,  // 132: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
-	84,  // 133: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
-	87,  // 134: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
-	167, // 135: postern.admin.v1.Admin.Check:input_type -> postern.admin.v1.CheckRequest
-	95,  // 136: postern.admin.v1.Admin.ListLabels:input_type -> postern.admin.v1.ListLabelsRequest
-	98,  // 137: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
-	101, // 138: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
-	106, // 139: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
-	110, // 140: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
-	116, // 141: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
-	112, // 142: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
-	114, // 143: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
-	121, // 144: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
-	119, // 145: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
-	168, // 146: postern.admin.v1.Admin.LoadExisting:input_type -> postern.admin.v1.LoadExistingRequest
-	104, // 147: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
-	7,   // 148: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
-	10,  // 149: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
-	13,  // 150: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
-	15,  // 151: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
-	17,  // 152: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
-	19,  // 153: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
-	22,  // 154: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
-	24,  // 155: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
-	26,  // 156: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
-	28,  // 157: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
-	32,  // 158: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
-	34,  // 159: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
-	36,  // 160: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
-	40,  // 161: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
-	43,  // 162: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
-	45,  // 163: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
-	48,  // 164: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
-	50,  // 165: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
-	53,  // 166: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
-	55,  // 167: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
-	57,  // 168: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
-	60,  // 169: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
-	65,  // 170: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
-	67,  // 171: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
-	69,  // 172: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
-	71,  // 173: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
-	73,  // 174: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
-	76,  // 175: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
-	81,  // 176: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
-	78,  // 177: postern.admin.v1.Admin.ReadRequests:output_type -> postern.admin.v1.ReadRequestsResponse
-	169, // 178: postern.admin.v1.Admin.ListFlows:output_type -> postern.admin.v1.ListFlowsResponse
-	170, // 179: postern.admin.v1.Admin.ReportFlows:output_type -> postern.admin.v1.ReportFlowsResponse
-	171, // 180: postern.admin.v1.Admin.CheckFlows:output_type -> postern.admin.v1.CheckFlowsResponse
-	172, // 181: postern.admin.v1.Admin.WatchOutages:output_type -> postern.admin.v1.WatchOutagesResponse
-	83,  // 182: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
-	85,  // 183: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
-	88,  // 184: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
-	173, // 185: postern.admin.v1.Admin.Check:output_type -> postern.admin.v1.CheckResponse
-	96,  // 186: postern.admin.v1.Admin.ListLabels:output_type -> postern.admin.v1.ListLabelsResponse
-	99,  // 187: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
-	102, // 188: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
-	107, // 189: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
-	111, // 190: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
-	117, // 191: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
-	113, // 192: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
-	115, // 193: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
-	122, // 194: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
-	120, // 195: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
-	174, // 196: postern.admin.v1.Admin.LoadExisting:output_type -> postern.admin.v1.LoadExistingResponse
-	105, // 197: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
-	148, // [148:198] is the sub-list for method output_type
-	98,  // [98:148] is the sub-list for method input_type
-	98,  // [98:98] is the sub-list for extension type_name
-	98,  // [98:98] is the sub-list for extension extendee
-	0,   // [0:98] is the sub-list for field type_name
+	129, // 33: postern.admin.v1.ListDnsFaultsResponse.affected_calls:type_name -> postern.admin.v1.ListDnsFaultsResponse.AffectedCallsEntry
+	41,  // 34: postern.admin.v1.ClearDnsFaultsResponse.cleared:type_name -> postern.admin.v1.DnsFault
+	58,  // 35: postern.admin.v1.EnsureClientResponse.mappings:type_name -> postern.admin.v1.AddressMapping
+	146, // 36: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
+	130, // 37: postern.admin.v1.EnsureClientResponse.inbound_resolvers:type_name -> postern.admin.v1.EnsureClientResponse.InboundResolversEntry
+	147, // 38: postern.admin.v1.EnsureClientResponse.balancer_sockets:type_name -> postern.state.v1.BalancerSocket
+	51,  // 39: postern.admin.v1.EnsureClientResponse.real_network:type_name -> postern.admin.v1.RealNetwork
+	131, // 40: postern.admin.v1.RealNetwork.endpoint_ports:type_name -> postern.admin.v1.RealNetwork.EndpointPortsEntry
+	148, // 41: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
+	146, // 42: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
+	63,  // 43: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
+	58,  // 44: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
+	62,  // 45: postern.admin.v1.KeepServerResponse.remote_clients:type_name -> postern.admin.v1.RemoteClient
+	61,  // 46: postern.admin.v1.KeepServerResponse.decisions:type_name -> postern.admin.v1.ClientDecision
+	146, // 47: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
+	149, // 48: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
+	150, // 49: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
+	149, // 50: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
+	132, // 51: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
+	151, // 52: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
+	152, // 53: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
+	133, // 54: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
+	153, // 55: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
+	89,  // 56: postern.admin.v1.AccessComparison.doubts:type_name -> postern.admin.v1.Doubt
+	134, // 57: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
+	135, // 58: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
+	75,  // 59: postern.admin.v1.GetCanaryCountsResponse.access:type_name -> postern.admin.v1.AccessComparison
+	154, // 60: postern.admin.v1.ReadRequestsRequest.cache_check:type_name -> postern.edge.v1.CacheCheck
+	79,  // 61: postern.admin.v1.ReadRequestsResponse.requests:type_name -> postern.admin.v1.ServedRequest
+	155, // 62: postern.admin.v1.GetTrafficResponse.traffic:type_name -> postern.edge.v1.Traffic
+	136, // 63: postern.admin.v1.GetTrafficResponse.unreached:type_name -> postern.admin.v1.GetTrafficResponse.UnreachedEntry
+	156, // 64: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
+	137, // 65: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
+	138, // 66: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
+	157, // 67: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
+	86,  // 68: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
+	139, // 69: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
+	158, // 70: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
+	140, // 71: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
+	93,  // 72: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
+	1,   // 73: postern.admin.v1.ExplainConnectionResponse.verdict:type_name -> postern.admin.v1.Verdict
+	141, // 74: postern.admin.v1.ExplainConnectionResponse.unasked_edges:type_name -> postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
+	90,  // 75: postern.admin.v1.ExplainConnectionResponse.survey:type_name -> postern.admin.v1.Survey
+	89,  // 76: postern.admin.v1.ExplainConnectionResponse.doubts:type_name -> postern.admin.v1.Doubt
+	92,  // 77: postern.admin.v1.Survey.dependencies:type_name -> postern.admin.v1.Dependency
+	159, // 78: postern.admin.v1.Survey.routing:type_name -> postern.dns.v1.Routing
+	92,  // 79: postern.admin.v1.Survey.client:type_name -> postern.admin.v1.Dependency
+	91,  // 80: postern.admin.v1.Survey.client_vpc_subnets:type_name -> postern.admin.v1.SurveyedSubnet
+	0,   // 81: postern.admin.v1.Dependency.kind:type_name -> postern.admin.v1.DependencyKind
+	94,  // 82: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
+	149, // 83: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
+	160, // 84: postern.admin.v1.Hop.reason:type_name -> postern.hop.v1.Reason
+	97,  // 85: postern.admin.v1.ListLabelsResponse.labels:type_name -> postern.admin.v1.Label
+	100, // 86: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
+	100, // 87: postern.admin.v1.ListWarningsResponse.gaps:type_name -> postern.admin.v1.Warning
+	38,  // 88: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
+	103, // 89: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
+	142, // 90: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	5,   // 91: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
+	161, // 92: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
+	108, // 93: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
+	109, // 94: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
+	118, // 95: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
+	118, // 96: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
+	162, // 97: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
+	163, // 98: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
+	2,   // 99: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
+	9,   // 100: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
+	12,  // 101: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
+	14,  // 102: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
+	16,  // 103: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
+	18,  // 104: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
+	21,  // 105: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
+	23,  // 106: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
+	25,  // 107: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
+	27,  // 108: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
+	31,  // 109: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
+	33,  // 110: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
+	35,  // 111: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
+	37,  // 112: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
+	42,  // 113: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
+	44,  // 114: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
+	47,  // 115: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
+	49,  // 116: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
+	52,  // 117: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
+	54,  // 118: postern.admin.v1.Admin.RouteFunctionCall:input_type -> postern.admin.v1.RouteFunctionCallRequest
+	56,  // 119: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
+	59,  // 120: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
+	64,  // 121: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
+	66,  // 122: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
+	68,  // 123: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
+	70,  // 124: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
+	72,  // 125: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
+	74,  // 126: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
+	80,  // 127: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
+	77,  // 128: postern.admin.v1.Admin.ReadRequests:input_type -> postern.admin.v1.ReadRequestsRequest
+	164, // 129: postern.admin.v1.Admin.ListFlows:input_type -> postern.admin.v1.ListFlowsRequest
+	165, // 130: postern.admin.v1.Admin.ReportFlows:input_type -> postern.admin.v1.ReportFlowsRequest
+	166, // 131: postern.admin.v1.Admin.CheckFlows:input_type -> postern.admin.v1.CheckFlowsRequest
+	167, // 132: postern.admin.v1.Admin.WatchOutages:input_type -> postern.admin.v1.WatchOutagesRequest
+	82,  // 133: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
+	84,  // 134: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
+	87,  // 135: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
+	168, // 136: postern.admin.v1.Admin.Check:input_type -> postern.admin.v1.CheckRequest
+	95,  // 137: postern.admin.v1.Admin.ListLabels:input_type -> postern.admin.v1.ListLabelsRequest
+	98,  // 138: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
+	101, // 139: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
+	106, // 140: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
+	110, // 141: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
+	116, // 142: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
+	112, // 143: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
+	114, // 144: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
+	121, // 145: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
+	119, // 146: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
+	169, // 147: postern.admin.v1.Admin.LoadExisting:input_type -> postern.admin.v1.LoadExistingRequest
+	104, // 148: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
+	7,   // 149: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
+	10,  // 150: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
+	13,  // 151: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
+	15,  // 152: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
+	17,  // 153: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
+	19,  // 154: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
+	22,  // 155: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
+	24,  // 156: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
+	26,  // 157: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
+	28,  // 158: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
+	32,  // 159: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
+	34,  // 160: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
+	36,  // 161: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
+	40,  // 162: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
+	43,  // 163: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
+	45,  // 164: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
+	48,  // 165: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
+	50,  // 166: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
+	53,  // 167: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
+	55,  // 168: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
+	57,  // 169: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
+	60,  // 170: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
+	65,  // 171: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
+	67,  // 172: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
+	69,  // 173: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
+	71,  // 174: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
+	73,  // 175: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
+	76,  // 176: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
+	81,  // 177: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
+	78,  // 178: postern.admin.v1.Admin.ReadRequests:output_type -> postern.admin.v1.ReadRequestsResponse
+	170, // 179: postern.admin.v1.Admin.ListFlows:output_type -> postern.admin.v1.ListFlowsResponse
+	171, // 180: postern.admin.v1.Admin.ReportFlows:output_type -> postern.admin.v1.ReportFlowsResponse
+	172, // 181: postern.admin.v1.Admin.CheckFlows:output_type -> postern.admin.v1.CheckFlowsResponse
+	173, // 182: postern.admin.v1.Admin.WatchOutages:output_type -> postern.admin.v1.WatchOutagesResponse
+	83,  // 183: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
+	85,  // 184: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
+	88,  // 185: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
+	174, // 186: postern.admin.v1.Admin.Check:output_type -> postern.admin.v1.CheckResponse
+	96,  // 187: postern.admin.v1.Admin.ListLabels:output_type -> postern.admin.v1.ListLabelsResponse
+	99,  // 188: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
+	102, // 189: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
+	107, // 190: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
+	111, // 191: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
+	117, // 192: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
+	113, // 193: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
+	115, // 194: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
+	122, // 195: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
+	120, // 196: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
+	175, // 197: postern.admin.v1.Admin.LoadExisting:output_type -> postern.admin.v1.LoadExistingResponse
+	105, // 198: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
+	149, // [149:199] is the sub-list for method output_type
+	99,  // [99:149] is the sub-list for method input_type
+	99,  // [99:99] is the sub-list for extension type_name
+	99,  // [99:99] is the sub-list for extension extendee
+	0,   // [0:99] is the sub-list for field type_name
 }
 
 func init() { file_postern_admin_v1_admin_proto_init() }
@@ -9981,7 +10028,7 @@ func file_postern_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_admin_v1_admin_proto_rawDesc), len(file_postern_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   140,
+			NumMessages:   141,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -24,7 +24,7 @@ const (
 )
 
 // Outage takes down or degrades a part of the simulated cloud. Exactly one of the fields zone, region, interfaces,
-// link and function is set.
+// link and function is set. A fault of the kind `calls` has only its text.
 type Outage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The fault in the syntax of `postern fault add`, such as "zone us-west-2a down".
