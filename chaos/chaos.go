@@ -240,7 +240,8 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	cfg.Judged.Traffic = traffic.Coverage(record.Epoch())
 	cfg.Judged.Traffic.Stalls = network.stalls
 	if s.client != nil {
-		cfg.Judged.Program = &verdict.Program{Exit: s.client.exit, AtEdges: atEdges.Coverage(edgeRecord.Epoch())}
+		cfg.Judged.Program = &s.client.outcome
+		cfg.Judged.Program.AtEdges = atEdges.Coverage(edgeRecord.Epoch())
 	}
 	result := observer.Judge(cfg.Experiment, journal, cfg.Judged)
 	stop()

@@ -3,6 +3,7 @@ package chaos
 import (
 	"cmp"
 	"context"
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/posternhq/postern/chaos/load"
 	"github.com/posternhq/postern/chaos/runner"
 	"github.com/posternhq/postern/chaos/userprogram"
+	"github.com/posternhq/postern/chaos/verdict"
 )
 
 // ownClient runs the user's program throughout an experiment on real processes.
@@ -25,8 +27,8 @@ type ownClient struct {
 	abort context.CancelCauseFunc
 	// hasActed is set once the first step of the method has begun.
 	hasActed atomic.Bool
-	// exit is set if the program has ended by itself.
-	exit *userprogram.Exit
+	// outcome is set when the program has ended.
+	outcome verdict.Program
 }
 
 // start implements runner.Config.StartClient.
@@ -45,11 +47,14 @@ func (o *ownClient) start(ctx context.Context, c experiment.Client) (stop func()
 		recording.Stop()
 		kill()
 		program.Close()
-		o.exit = recording.Exit()
+		o.outcome = verdict.Program{Exit: recording.Exit(), Unreported: recording.Unreported()}
 	}
 	if err := recording.AwaitHealth(ctx); err != nil {
 		kill()
 		end()
+		if errors.Is(err, context.Canceled) {
+			err = errors.New("the run was interrupted before the first fault")
+		}
 		return nil, err
 	}
 	go o.abortOnEarlyExit(recording)

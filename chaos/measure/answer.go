@@ -152,9 +152,12 @@ func (s ServiceEffect) describeDamage() string {
 }
 
 func (s ServiceEffect) describeLateRecovery(e Effect) string {
+	after := s.Periods[experiment.PeriodAfter]
 	switch r := s.Recovery; {
 	case e.To == nil || time.Duration(r.AfterEnd) < StableTime:
 		return ""
+	case r.State == NotRecovered && after.Requests > 0 && after.Errors == 0:
+		return fmt.Sprintf(" Some were still slower %v after the fault.", r.AfterEnd)
 	case r.State == NotRecovered:
 		return fmt.Sprintf(" They had not recovered %v after the fault.", r.AfterEnd)
 	}

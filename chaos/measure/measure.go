@@ -26,7 +26,9 @@ type Set struct {
 
 	// hasClient is set once the user's program has reported a request.
 	hasClient atomic.Bool
-	dnsDelays atomic.Pointer[DNSDelays]
+	// hasClientExited is set if that program has ended by itself.
+	hasClientExited atomic.Bool
+	dnsDelays       atomic.Pointer[DNSDelays]
 
 	mu sync.Mutex
 	// faultStarts and faultEnds hold the history's Fault and Healed lines.
@@ -46,6 +48,8 @@ func (s *Set) Add(l history.Line) {
 		s.faultStarts = append(s.faultStarts, l)
 	case history.UserRequest:
 		s.hasClient.Store(l.Target == history.AtClient)
+	case history.ClientEnd:
+		s.hasClientExited.Store(l.Error != "")
 	case history.Healed:
 		s.faultEnds = append(s.faultEnds, l)
 	}
@@ -89,6 +93,7 @@ func (s *Set) Summary(steps []Step) Summary {
 	summary.episodes = s.episodesOf(faults, samples)
 	if s.hasClient.Load() {
 		summary.program = totalsOf(samples[calls.Own], faults)
+		summary.program.hasExited = s.hasClientExited.Load()
 	}
 	return summary
 }

@@ -13,6 +13,8 @@ type programTotals struct {
 	requests, failed int
 	// failedEarly counts the failures before the first fault.
 	failedEarly int
+	// hasExited is true if the program has ended by itself, perhaps in a request that it never reported.
+	hasExited bool
 }
 
 func totalsOf(samples []calls.Sample, faults []Fault) *programTotals {
@@ -30,6 +32,9 @@ func totalsOf(samples []calls.Sample, faults []Fault) *programTotals {
 }
 
 func (t *programTotals) describeFailures(count int) string {
+	if count == 0 && t.hasExited {
+		return fmt.Sprintf("Your program exited after %d successes", t.requests-t.failed)
+	}
 	if count == 0 {
 		return fmt.Sprintf("None of your %d requests failed", t.requests)
 	}
@@ -64,7 +69,7 @@ func (t *programTotals) describeEpisode(e Effect, s ServiceEffect) (text string,
 		text += conjunction + fmt.Sprintf("%d took longer than usual, up to %v", d.slow, slowest)
 	case d.hasOutliers:
 		text += fmt.Sprint(", and the slowest success took ", slowest)
-	case s.Recovery.State == RecoveryUnknown:
+	case s.Recovery.State == RecoveryUnknown && !t.hasExited:
 		text += conjunction + "too few of them met the fault to show its effect"
 	case d.failed == 0:
 		return text + ".", false

@@ -157,6 +157,10 @@ func recoveryUntil(f Fault, horizon int64, all []calls.Sample) Recovery {
 	}
 	r.State = NotRecovered
 	recoveredAt := samples[last].Sent
+	if samples[last].IsUntimed && samples[last].Latency() > limit {
+		// The program has been silent until then.
+		recoveredAt = samples[last].Ended
+	}
 	if len(normal) >= stableRequests && normal[len(normal)-1].Sent-recoveredAt >= StableTime.Microseconds() {
 		r.State = Recovered
 		recoveredAt = Ongoing

@@ -38,8 +38,8 @@ type Difference struct {
 	Change   Change             `json:"change"`
 	// Limit is the largest increase that the gate allows, or nil.
 	Limit *float64 `json:"limit,omitempty"`
-	// isOpen is true if most new values are only lower bounds.
-	isOpen bool
+	// isOpen is true if most new values are only lower bounds, and wasOpen if most values of the baseline are.
+	isOpen, wasOpen bool
 }
 
 // CheckBaseline returns an error if the series cannot be compared with a baseline.
@@ -164,6 +164,11 @@ func mostMayFall(readings []Reading) bool {
 	return 2*len(slices.DeleteFunc(slices.Clone(readings), Reading.mayFallBeWorse)) < len(readings)
 }
 
+func mostAreLowerBounds(readings []Reading) bool {
+	exact := slices.DeleteFunc(slices.Clone(readings), func(r Reading) bool { return r.IsLowerBound })
+	return 2*len(exact) < len(readings)
+}
+
 func withValues(readings []Reading, choose func(measure.Spread) float64) []Reading {
 	readings = slices.Clone(readings)
 	for i, r := range readings {
@@ -183,9 +188,9 @@ func differenceOf(f Figure, value string, before, after []Reading) Difference {
 		Baseline: estimate.Median(valuesOf(before)).Center,
 		Median:   estimate.Median(valuesOf(after)).Center,
 		Change:   CannotTell,
+		isOpen:   mostAreLowerBounds(after),
+		wasOpen:  mostAreLowerBounds(before),
 	}
-	exact := slices.DeleteFunc(slices.Clone(after), func(r Reading) bool { return r.IsLowerBound })
-	d.isOpen = 2*len(exact) < len(after)
 	if min(len(before), len(after)) < estimate.MinRunsToCompare {
 		return d
 	}

@@ -100,7 +100,11 @@ func (s *Summary) DifferenceTable() [][]string {
 		if d.isOpen {
 			now = ">" + now
 		}
-		table = append(table, []string{name, d.format(d.Baseline), now, d.describeInterval(), change})
+		before := d.format(d.Baseline)
+		if d.wasOpen {
+			before = ">" + before
+		}
+		table = append(table, []string{name, before, now, d.describeInterval(), change})
 	}
 	return table
 }

@@ -45,6 +45,9 @@ type state struct {
 	successSince time.Time
 	lastErr      error
 	exit         *Exit
+	// longestPause is the longest time between two lines, without the duration that the second line states.
+	longestPause time.Duration
+	unreported   string
 }
 
 func (s state) isHealthy() bool {
@@ -103,6 +106,7 @@ func (r *Recording) recordLines(ctx context.Context) {
 			// The signal to exit has probably caused this failure.
 			return
 		}
+		r.notePause(result)
 		finish(func(l *history.Line) {
 			l.IsUntimed = result.Took == nil
 			if result.Took != nil {
@@ -124,12 +128,35 @@ func (r *Recording) recordLines(ctx context.Context) {
 			defer r.mu.Unlock()
 			r.state.exit = exit
 		case l.Duration() >= r.timeout:
+			l.IsUntimed = true
 			r.count(l, SilenceError(r.timeout))
 		default:
 			l.Kind = history.ClientEnd
 		}
 	})
 }
+
+// notePause notices a program that prints only errors for an unusually long time, and then a success.
+func (r *Recording) notePause(next Result) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s := &r.state
+	if s.first.IsZero() {
+		return
+	}
+	pause := time.Since(s.last)
+	if next.Took != nil {
+		pause -= *next.Took
+	}
+	if s.isHealthy() && next.Err == nil && pause > 2*s.longestPause+time.Second && r.program.stderr.hasGrownSince(s.last) {
+		s.unreported = r.program.stderr.lastLine()
+	}
+	s.longestPause = max(s.longestPause, pause)
+}
+
+// Unreported returns a line of standard error that may describe a failed request for which the program has printed no result.
+// It returns "" if there is none.
+func (r *Recording) Unreported() string { return r.current().unreported }
 
 // count completes the line of a request, and updates the state.
 func (r *Recording) count(l *history.Line, err error) {
@@ -173,7 +200,7 @@ func (r *Recording) AwaitHealth(ctx context.Context) error {
 		case s.isHealthy():
 			return nil
 		case r.program.client.Persistent && time.Since(s.last) > r.timeout:
-			return r.newMistake(SilenceError(r.timeout), "print to standard output, and "+flushAdvice)
+			return r.newMistake(SilenceError(r.timeout), "print to standard output, "+flushAdvice+", or raise --timeout")
 		case hasTimedOut:
 			return r.newMistake(s.lastErr, "a program that keeps running needs --persistent, and a slow one a longer --timeout")
 		case s.successes == 0 && s.last.Sub(s.first) > startTime && s.lastErr != nil:
@@ -203,10 +230,13 @@ type Mistake struct {
 	cause  error
 	advice string
 	stderr []string
+	// messages holds what the Host has reported.
+	messages []string
 }
 
 func (m *Mistake) Error() string {
 	text := strings.TrimSuffix(fmt.Sprintf("your program does not work even without a fault: %v; %s", m.cause, m.advice), "; ")
+	text = strings.Join(slices.Insert(slices.Clone(m.messages), 0, text), "\n")
 	if len(m.stderr) == 0 || len(m.stderr) == 1 && strings.Contains(text, m.stderr[0]) {
 		return text
 	}
@@ -227,5 +257,5 @@ func (r *Recording) newMistake(cause error, advice string) *Mistake {
 	if run, ok := errors.AsType[*runError](cause); ok {
 		stderr = run.stderr
 	}
-	return &Mistake{cause: cause, advice: advice, stderr: slices.Concat(r.program.messages.lines(), stderr)}
+	return &Mistake{cause: cause, advice: advice, stderr: stderr, messages: r.program.messages.lines()}
 }

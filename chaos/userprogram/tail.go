@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 	"unicode"
 )
 
@@ -17,11 +18,14 @@ const (
 type tail struct {
 	mu   sync.Mutex
 	text []byte
+	// written is the time of the latest write.
+	written time.Time
 }
 
 func (t *tail) Write(p []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.written = time.Now()
 	t.text = append(t.text, p...)
 	t.text = t.text[max(len(t.text)-tailBytes, 0):]
 	return len(p), nil
@@ -46,4 +50,10 @@ func (t *tail) lastLine() string {
 		return ""
 	}
 	return strings.TrimSpace(lines[len(lines)-1])
+}
+
+func (t *tail) hasGrownSince(since time.Time) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.written.After(since)
 }

@@ -3,6 +3,7 @@ package userprogram
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -173,4 +174,26 @@ func awaitExit(t *testing.T, pid string) {
 		}
 	}
 	t.Errorf("the process %s is still running", pid)
+}
+
+// A program that prints its failures to standard error would seem to have none.
+func TestUnreportedFailures(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		stderr, next, want string
+	}{
+		"errors in place of results": {"refused", "ok", "refused"},
+		"a slow request":             {"", "ok", ""},
+		"a timed retry":              {"refused", "ok 3600s", ""},
+		"a reported failure":         {"refused", "fail", ""},
+	} {
+		r := &Recording{program: &Program{}}
+		began := time.Now().Add(-time.Hour)
+		r.state = state{first: began, successSince: began, last: began.Add(time.Minute), successes: 60, longestPause: time.Second}
+		fmt.Fprint(&r.program.stderr, c.stderr)
+		r.notePause(parseLine(c.next))
+		if got := r.Unreported(); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
 }

@@ -17,6 +17,8 @@ import (
 type Program struct {
 	// Exit is nil unless the program has ended by itself.
 	Exit *userprogram.Exit
+	// Unreported is the result of userprogram.Recording.Unreported.
+	Unreported string
 	// AtEdges is what the edges have seen meanwhile.
 	AtEdges *usertraffic.Coverage
 }
@@ -53,6 +55,15 @@ func (p *Program) addEvidence(result *evidence.Result, e *experiment.Experiment,
 	if p.AtEdges.Errors > 0 && reported.Errors == 0 {
 		result.Exclude("Your program reported no failure, but the edges returned %s. It has retried, or ignores errors, as curl does without -f.",
 			wording.Counted(p.AtEdges.Errors, "error"))
+	}
+	if p.Unreported != "" {
+		const text = "Your program paused its results, and wrote %.100q to standard error, where no request is counted. " +
+			"Print failures to standard output. If it was retrying, state the request's whole duration, as in ok 5.2s."
+		if e.IsQuestion {
+			result.Exclude(text, p.Unreported)
+		} else {
+			result.AddDoubt("failed-requests", text, p.Unreported)
+		}
 	}
 	if e.IsQuestion || len(j.Run) == 0 {
 		return

@@ -14,7 +14,7 @@ import (
 
 // ownProgram contains the flags of `chaos run` that describe the program after --.
 type ownProgram struct {
-	Persistent    bool          `env:"-" help:"Start the program once. It must print a line for each request, which begins with ok or a 2xx status on success, and may add the duration, as in 'ok 12ms'."`
+	Persistent    bool          `env:"-" help:"Start the program once. It must print a line to standard output for each request, which begins with ok or a 2xx status on success, and may add the duration, as in 'ok 12ms'."`
 	From          string        `env:"-" once:"" help:"Where the program runs: a VPC or an EC2 instance (its id, Name tag or logical ID), onprem or internet. By default it is the default VPC." placeholder:"CALLER"`
 	Subnet        string        `env:"-" once:"" help:"Subnet of the program; the VPC's first one by default." placeholder:"ID"`
 	SecurityGroup []string      `env:"-" help:"Security groups of the program; the VPC's default group by default." placeholder:"ID"`

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/chaos"
+	"github.com/posternhq/postern/chaos/estimate"
 	"github.com/posternhq/postern/chaos/report"
 	"github.com/posternhq/postern/chaos/series"
 	"github.com/posternhq/postern/cmd/postern/cli"
@@ -67,7 +68,7 @@ func (c *runCmd) runSeries(ctx context.Context, g *cli.Globals) error {
 		if summary.IsAnswer() {
 			slices.Reverse(lines)
 		}
-		for _, line := range append(lines, summary.Warning) {
+		for _, line := range strings.Split(strings.Join(append(lines, summary.Warning), "\n"), "\n") {
 			if line != "" {
 				cli.Fprintln(g.Stdout, line)
 			}
@@ -147,6 +148,9 @@ func (c *runCmd) execute(ctx context.Context, g *cli.Globals, s *series.Series, 
 	shown := newLive(g)
 	defer shown.end()
 	shown.say("starting %s; Ctrl-C stops, and keeps the finished runs", cli.Counted(s.Planned(), "run"))
+	if c.Baseline != "" && s.Planned() < estimate.MinRunsToCompare*len(s.Values) {
+		shown.say("a comparison with the baseline needs at least --repeat %d", estimate.MinRunsToCompare)
+	}
 	plan := series.Plan{FirstSeed: c.Seed, Parallel: 1}
 	if c.Sim {
 		plan.Parallel = runtime.GOMAXPROCS(0)
