@@ -172,7 +172,7 @@ func (t *transport) Locate(ctx context.Context, host string) ([]string, error) {
 		}
 		return t.query(ctx, m, t.vpc, host)
 	}
-	reply, err := vpcclient.AskServers(ctx, t.clients, vpcclient.ResolverRetryTimeout, servers, ask)
+	reply, err := vpcclient.AskServers(ctx, t.clients, vpcclient.LookupRetryTimeout, servers, ask)
 	if err != nil {
 		return nil, err
 	}

@@ -20,6 +20,9 @@ const (
 	stubAttempts = 2
 )
 
+// LookupRetryTimeout is how long a lookup outlasts servers that refuse its queries. A program's C library repeats a failed query.
+const LookupRetryTimeout = stubAttempts * ResolverRetryTimeout
+
 // Lookup returns the IPv4 addresses of a name, in the order of the answer. Like getaddrinfo, it has no cache, asks for IPv4 and
 // IPv6 addresses over UDP, and needs both answers.
 func (p *Placement) Lookup(ctx context.Context, host string) ([]netip.Addr, error) {
@@ -77,7 +80,7 @@ func (p *Placement) ask(ctx context.Context, network, host string, kind dnsmessa
 	}
 	ctx, cancel := context.WithTimeout(ctx, stubTimeout)
 	defer cancel()
-	response, err := p.queryResolver(ctx, via, network, ResolverRetryTimeout, query)
+	response, err := p.queryResolver(ctx, via, network, LookupRetryTimeout, query)
 	if err == nil {
 		err = m.Unpack(response)
 	}
