@@ -18,6 +18,8 @@ type Known struct {
 	// Resource is a prefix of Request.Resource, for example
 	// arn:aws:execute-api:us-west-2:123456789012:abcde12345/prod/GET/.
 	Resource string
+	// IsStage declares that Resource is always followed by a method, a slash and a path.
+	IsStage bool
 	// Anonymous declares that no request has a Principal. All condition keys that describe the caller are
 	// then known to be absent: the keys that Request.SetPrincipal sets, the caller's tags and its
 	// organization paths.
@@ -49,6 +51,8 @@ func (k *Known) Contradiction(r *Request) string {
 		return fmt.Sprintf("its action is %q, not %q", r.Action, k.Action)
 	case !strings.HasPrefix(string(r.Resource), k.Resource):
 		return fmt.Sprintf("its resource %q does not begin with %q", r.Resource, k.Resource)
+	case k.IsStage && !slices.Contains(r.Resource[len(k.Resource):], '/'):
+		return fmt.Sprintf("its resource %q lacks a method or a path", r.Resource)
 	case k.Anonymous && r.Principal != nil:
 		return "it has a principal, so it is not anonymous"
 	}
@@ -260,8 +264,24 @@ func (b *binder) bindResource(p *pattern) truth {
 		return no
 	case p.prefixOnly && len(p.prefix) <= len(known):
 		return yes
+	case b.IsStage && p.matchesWholeStage(known):
+		return yes
 	}
 	return unknown
+}
+
+// matchesWholeStage reports whether a pattern such as */*/* needs no more than a stage's prefix and the slash after the method.
+func (p *pattern) matchesWholeStage(stage string) bool {
+	rest, ok := strings.CutPrefix(stage, p.prefix)
+	if !ok || p.exact || p.suffix != "" || p.tokens != nil {
+		return false
+	}
+	for i, piece := range p.inner {
+		if _, rest, ok = strings.Cut(rest, piece); !ok {
+			return piece == "/" && i == len(p.inner)-1
+		}
+	}
+	return true
 }
 
 // excludesPrefix reports whether it is certain that no ARN which begins with known matches a head without variables.

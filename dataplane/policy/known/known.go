@@ -36,6 +36,7 @@ func InRegion(region string) policy.Known {
 func AtStage(api policy.Target, stage string) policy.Known {
 	k := InRegion(api.Region)
 	k.Resource += api.Account + ":" + api.APIID + "/" + stage + "/"
+	k.IsStage = true
 	k.Set(policy.KeyResourceAccount, api.Account)
 	return k
 }
