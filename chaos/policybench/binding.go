@@ -46,7 +46,7 @@ func ParseBinding(list []string) (Binding, error) {
 
 // searchOptions returns the options of a search for requests that have the bound values.
 func (b Binding) searchOptions() diff.Options {
-	options := diff.Options{Budget: reachBudget}
+	var options diff.Options
 	if b.known == nil {
 		return options
 	}

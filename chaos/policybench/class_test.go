@@ -231,3 +231,15 @@ func TestPolicyDecidedInAdvanceIsNoSlowdown(t *testing.T) {
 		t.Errorf("got the verdict %s: %s", report.Verdict, report.Evidence.Summary())
 	}
 }
+
+func TestLongListIsReached(t *testing.T) {
+	var accounts []string
+	for i := range 100 {
+		accounts = append(accounts, fmt.Sprintf(`"%012d"`, int64(i)*9876543211))
+	}
+	allow := allowAll + `,"Condition":{"StringEquals":{"aws:PrincipalAccount":[` + strings.Join(accounts, ",") + `]}}`
+	s := benchmarkOf(t, Config{Policies: []*Policy{policyOf(t, allow, denyLike("aws:UserAgent", "bot"))}}).subjects[0]
+	if len(s.members(Allowed)) != 1 {
+		t.Errorf("got the decisions %v, want one allowed request", s.facts.Decisions)
+	}
+}

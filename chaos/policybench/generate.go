@@ -22,6 +22,8 @@ const (
 	maxDenies   = 20
 	maxAttempts = 8
 	reachBudget = 5_000_000
+	// reachBudgetPerByte adds to reachBudget, because the search visits every character of a long list.
+	reachBudgetPerByte = 50_000
 )
 
 // reach generates, for each statement of a policy, a request that the statement decides. For a long policy, it samples evenly

@@ -54,7 +54,7 @@ func newRequestSearch(f *Policy, compared []*Policy, options diff.Options) (s *r
 }
 
 // find returns a request to which a statement applies, and none of the avoided Deny statements. It returns nil if there is none.
-func (s *requestSearch) find(statement int, avoided []int) (*policy.Query, error) {
+func (s *requestSearch) find(statement int, avoided []int) (*diff.Witness, error) {
 	with, err := s.list.only(append([]int{statement}, avoided...)...)
 	if err != nil {
 		return nil, err
@@ -66,7 +66,9 @@ func (s *requestSearch) find(statement int, avoided []int) (*policy.Query, error
 			return nil, err
 		}
 	}
-	result, err := diff.Compare(without, with, s.options)
+	options := s.options
+	options.Budget = min(reachBudget+reachBudgetPerByte*with.Size(), diff.DefaultBudget)
+	result, err := diff.Compare(without, with, options)
 	witness := result.NewlyAllowed
 	if isDeny {
 		witness = result.NewlyExplicit
@@ -75,7 +77,7 @@ func (s *requestSearch) find(statement int, avoided []int) (*policy.Query, error
 		return nil, err
 	}
 	addGiven(&witness.Request, s.options.Given)
-	return &witness.Request, nil
+	return witness, nil
 }
 
 // obstacles returns the first Deny statements that apply to a request, other than the ignored ones.
@@ -89,22 +91,25 @@ func (s *requestSearch) obstacles(q *policy.Query, ignored []int) (found []int) 
 	return found
 }
 
-// findUnobstructed is like find, but also avoids as many further Deny statements as it can.
+// findUnobstructed is like find, but also avoids as many further Deny statements as a real request can.
 func (s *requestSearch) findUnobstructed(statement int, avoided []int) (*policy.Query, error) {
-	q, err := s.find(statement, avoided)
+	best, err := s.find(statement, avoided)
+	if best == nil {
+		return nil, err
+	}
 	ignored := []int{statement}
 	batch := maxDenies
-	for attempt := 0; q != nil && err == nil && attempt < maxAttempts; attempt++ {
-		obstacles := s.obstacles(q, ignored)
+	for attempt := 0; err == nil && attempt < maxAttempts; attempt++ {
+		obstacles := s.obstacles(&best.Request, ignored)
 		if len(obstacles) == 0 {
 			break
 		}
 		obstacles = obstacles[:min(len(obstacles), batch)]
 		more := slices.Concat(avoided, obstacles)
-		var better *policy.Query
+		var better *diff.Witness
 		switch better, err = s.find(statement, more); {
-		case better != nil:
-			q = better
+		case better != nil && (best.Hypothetical || !better.Hypothetical):
+			best = better
 			avoided = more
 		case len(obstacles) > 1:
 			batch = 1
@@ -112,5 +117,5 @@ func (s *requestSearch) findUnobstructed(statement int, avoided []int) (*policy.
 			ignored = append(ignored, obstacles[0])
 		}
 	}
-	return q, err
+	return &best.Request, err
 }
