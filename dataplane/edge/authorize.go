@@ -16,7 +16,7 @@ func checkResourceAndEndpointPolicies(_ *Edge, q *request, r *http.Request) verd
 	c := &q.policies
 	c.Private, c.Resource = q.arrival.Private(), by.Resource.Verdict(&q.policy)
 	if q.skipsResourcePolicy() {
-		c.Resource = policy.Verdict{Attached: true, Decision: policy.Decision{Effect: policy.Allow, Statement: -1}}
+		c.Resource = allowsEverything
 	}
 	q.evaluated = true
 	if _, open := c.Gate(); open && by.Endpoint != nil {
@@ -55,7 +55,7 @@ func (q *request) evalIdentityPolicies(c *policy.Combination) {
 	c.Auth = policy.AuthIAM
 	c.SameAccount, c.Root = q.caller.Principal.Account == q.api.Account, q.caller.Root
 	if c.Root {
-		c.Identity = policy.Verdict{Attached: true, Decision: policy.Decision{Effect: policy.Allow, Statement: -1}}
+		c.Identity = allowsEverything
 	} else {
 		c.Identity, q.decidingPolicy.identity = compile.Decide(q.principal.Policies, &q.policy)
 	}

@@ -61,7 +61,7 @@ func previewAuthorizer(e *Edge, q *request, r *http.Request) verdict {
 			q.probe.noteFault(some.GetFault())
 		}
 		q.probe.authorizerFunction = plan.Function
-		q.policies.Identity = policy.Verdict{Attached: true, Decision: policy.Decision{Effect: policy.Allow, Statement: -1}}
+		q.policies.Identity = allowsEverything
 	}
 	q.probe.authorizerSkipped = true
 	return allowed

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/model/reach"
+	"github.com/posternhq/postern/dataplane/permission"
 	"github.com/posternhq/postern/internal/pattern"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -30,6 +31,34 @@ func checkMethods(c *checker, r *statev1.Record) {
 			c.require(declared || mapped, "Invalid cache key parameter specified. Add %s to requestParameters", key)
 		}
 	}
+}
+
+// checkDeployment refuses the caller's credentials beside a resource policy (serverless/serverless issue 7194).
+func checkDeployment(c *checker, r *statev1.Record) {
+	if r.GetDeployment().GetRestApi().GetPolicy() == "" || c.isRetiredDeployment() {
+		return
+	}
+	api, _, _ := strings.Cut(c.key.ID, "/")
+	for _, resource := range r.GetDeployment().GetResources() {
+		methods := resource.GetResourceMethods()
+		for _, verb := range slices.Sorted(maps.Keys(methods)) {
+			c.about("BadRequestException", fmt.Sprintf("%s %s of API %s", verb, resource.GetPath(), api), api)
+			c.require(!permission.UsesCaller(methods[verb].GetMethodIntegration().GetCredentials()),
+				"Caller provided credentials not allowed when resource policy is set. "+
+					"Remove the integration's credentials; in SAM, set InvokeRole: NONE under Auth")
+		}
+	}
+}
+
+// isRetiredDeployment reports whether the deployment is stored, but no stage serves it. Such a deployment needs no repair.
+func (c *checker) isRetiredDeployment() bool {
+	api, id, _ := strings.Cut(c.key.ID, "/")
+	for r := range c.view.List(statev1.Type_TYPE_STAGE, c.key.Account, c.key.Region, api+"/") {
+		if stage := r.GetStage(); stage.GetDeploymentId() == id || stage.GetCanarySettings().GetDeploymentId() == id {
+			return false
+		}
+	}
+	return c.view.Get(c.key) != nil
 }
 
 // linkExists requires the VPC link that an integration names without a stage variable.

@@ -39,6 +39,7 @@ func (v Violation) Warning() string { return "AWS would refuse this. " + v.Messa
 var rules = map[statev1.Type]func(*checker, *statev1.Record){
 	statev1.Type_TYPE_ACM_CERTIFICATE:           checkCertificate,
 	statev1.Type_TYPE_CUSTOMER_GATEWAY:          checkCustomerGateway,
+	statev1.Type_TYPE_DEPLOYMENT:                checkDeployment,
 	statev1.Type_TYPE_FLOW_LOG:                  checkFlowLog,
 	statev1.Type_TYPE_FUNCTION:                  checkFunction,
 	statev1.Type_TYPE_HOSTED_ZONE:               checkHostedZone,

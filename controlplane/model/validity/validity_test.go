@@ -55,6 +55,10 @@ func TestRecords(t *testing.T) {
 		{"target_group", attribute("TCP", "stickiness.type"), "source_ip", "lb_cookie"},
 		{"target_group", attribute("HTTP", "slow_start.duration_seconds"), "0", "29"},
 		{"target_group", attribute("HTTP", "load_balancing.algorithm.anomaly_mitigation"), "off", "on"},
+		{"deployment", `rest_api {policy: "%s"} resources {resource_methods {key: "GET" value {
+			method_integration {credentials: "arn:aws:iam::*:user/*"}}}}`, "", "{}"},
+		{"deployment", `rest_api {policy: "{}"} resources {resource_methods {key: "GET" value {
+			method_integration {credentials: "arn:aws:iam::%s"}}}}`, "123456789012:role/api", "*:user/*"},
 		{"model", `name: "%s"`, "Pet2", "a-b"},
 		{"resource", backend, "https://example.com:1024/{id}", "https://example.com:1023/{id}"},
 		{"resource", backend, "https://example.com/a?next=http://b", "https://example.com//a"},
