@@ -128,8 +128,9 @@ func (t *trace) followDryRun(p *adminv1.ConnectionPath, run *dryRun) error {
 		}
 		switch step.GetOutcome() {
 		case edgev1.StepOutcome_STEP_OUTCOME_PASSES:
-			hop.Passes = true
-			addHops(p, hop)
+			if err := t.addPassedStep(p, hop, run); err != nil {
+				return err
+			}
 		case edgev1.StepOutcome_STEP_OUTCOME_STOPS:
 			t.addRefusal(p, hop, run, policies.refusal...)
 			return nil
@@ -138,6 +139,24 @@ func (t *trace) followDryRun(p *adminv1.ConnectionPath, run *dryRun) error {
 		}
 	}
 	return t.followBackend(p, run)
+}
+
+// addPassedStep adds the hop of a step that the request passes. For the policies, it adds why. That costs another dry run, so
+// batches and surveys, which show no such hop, leave it out.
+func (t *trace) addPassedStep(p *adminv1.ConnectionPath, hop reach.Hop, run *dryRun) (err error) {
+	if _, isBatch := t.cfg.Questions.(*storedQuestions); hop.Kind == hopkind.Policies && !isBatch && t.survey == nil {
+		d := proto.CloneOf(run.result.GetDecision())
+		if d.Policies, err = t.policyEvidence(run); err != nil {
+			return err
+		}
+		if causes := t.causes().Admission(d); len(causes) > 0 {
+			hop.Detail += "."
+			hop = withSentences(hop, causes)
+		}
+	}
+	hop.Passes = true
+	addHops(p, hop)
+	return nil
 }
 
 // hopOfStep returns what the caller may see of a step, without its outcome.

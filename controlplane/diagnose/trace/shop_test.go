@@ -110,6 +110,7 @@ func TestShop(t *testing.T) {
 	s := deployShop(t)
 	t.Run("outcomes", s.testOutcomes)
 	t.Run("values", s.testValues)
+	t.Run("admission", s.testAdmission)
 	t.Run("doubts", s.testDoubts)
 	t.Run("surveys", s.testSurveys)
 	t.Run("errors", s.testErrors)
@@ -163,6 +164,14 @@ func (s shop) testOutcomes(t *testing.T) {
 		if got := s.explain(t, req); outcome(got) != want {
 			t.Errorf("%v: got %q, want %q\n%v", req, outcome(got), want, got)
 		}
+	}
+}
+
+func (s shop) testAdmission(t *testing.T) {
+	const want = "Statement 0 of the resource policy allows it."
+	hops := hopsOf(s.explain(t, &request{Target: stage}))
+	if !slices.ContainsFunc(hops, func(h *adminv1.Hop) bool { return strings.Contains(h.GetDetail(), want) }) {
+		t.Errorf("no hop says %q: %v", want, hops)
 	}
 }
 

@@ -132,6 +132,20 @@ func TestRefusalByPolicy(t *testing.T) {
 	}
 }
 
+func TestAdmission(t *testing.T) {
+	d := &edgev1.Decision{
+		ApiId: apiID, DeploymentId: "d1", Endpoint: endpointID, Stage: "prod", Method: "GET", ResourcePath: "/pets",
+		Policies: []*edgev1.PolicyEvidence{
+			{Kind: "resource", Effect: "allow", Statement: 2, Sid: "Ours"},
+			{Kind: "identity", Name: "other", Effect: "silent", Statement: -1},
+			{Kind: "identity", Name: "invoke", Effect: "allow"},
+		},
+	}
+	want := []string{`Statement 2 ("Ours") of the resource policy`, "Statement 0 of the identity policy invoke", "not deployed"}
+	checkCauses(t, "the operator", Finder{View: fixture(t)}.Admission(d), want)
+	checkCauses(t, "another account", Finder{View: fixture(t), Account: "999999999999"}.Admission(d), nil)
+}
+
 // viewOf returns a View that contains the records.
 func viewOf(t *testing.T, records ...*statev1.Record) *state.View {
 	t.Helper()

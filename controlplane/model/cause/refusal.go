@@ -30,7 +30,8 @@ func (f Finder) Refusal(d *edgev1.Decision) []string {
 	if d.GetResourcePath() == "" {
 		return append(f.noMethod(d, api, deployed), pathOfRule(d)...)
 	}
-	return append(f.undeployed(d, api, deployed), f.policies(d, methodIn(deployed.GetResources(), d.GetResourcePath(), d.GetMethod()))...)
+	causes := f.undeployed(d, api, deployed, deciding(d, "resource") != nil)
+	return append(causes, f.policies(d, methodIn(deployed.GetResources(), d.GetResourcePath(), d.GetMethod()))...)
 }
 
 // deploy returns the sentence that tells the user to deploy the API of a refusal.
@@ -164,13 +165,13 @@ func (f Finder) noMethod(d *edgev1.Decision, api *statev1.Record, deployed *stat
 	return nil
 }
 
-// undeployed reports the saved changes that bear on a refusal, but are not deployed.
-func (f Finder) undeployed(d *edgev1.Decision, api *statev1.Record, deployed *statev1.Deployment) []string {
+// undeployed reports the saved changes that bear on a decision, but are not deployed.
+func (f Finder) undeployed(d *edgev1.Decision, api *statev1.Record, deployed *statev1.Deployment, policyMatters bool) []string {
 	if deployed == nil {
 		return nil
 	}
 	var causes []string
-	if deciding(d, "resource") != nil && api.GetRestApi().GetPolicy() != deployed.GetRestApi().GetPolicy() {
+	if policyMatters && api.GetRestApi().GetPolicy() != deployed.GetRestApi().GetPolicy() {
 		causes = append(causes, fmt.Sprintf("The API's resource policy was changed, but the change is not deployed: "+
 			"stage %s still uses the policy of deployment %s. %s", d.GetStage(), d.GetDeploymentId(), deploy(d)))
 	}
