@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"unicode/utf8"
 
@@ -102,23 +103,18 @@ type checkpoint struct{ offset, line, column int }
 
 // checkpointInterval is the maximum distance, in bytes, between the checkpoints from which line and column numbers
 // are counted. It bounds the cost of locating an error in a document that is one long line.
-const checkpointInterval = 4096
+const checkpointInterval = 1024
 
 // position converts a byte offset into a line and a column.
 func (s *source) position(offset int) (line, column int) {
 	s.once.Do(func() {
 		at := checkpoint{0, 1, 1}
 		s.checkpoints = append(s.checkpoints, at)
-		for i, c := range s.text {
-			switch {
-			case c == '\n':
-				at = checkpoint{i + 1, at.line + 1, 1}
-			case i+1-at.offset >= checkpointInterval && utf8.RuneStart(c):
-				at = checkpoint{i, at.line, at.column + utf8.RuneCount(s.text[at.offset:i])}
-			default:
-				continue
+		for i := checkpointInterval; i < len(s.text); i++ {
+			if i-at.offset >= checkpointInterval && utf8.RuneStart(s.text[i]) {
+				at = s.advance(at, i)
+				s.checkpoints = append(s.checkpoints, at)
 			}
-			s.checkpoints = append(s.checkpoints, at)
 		}
 	})
 	offset = min(offset, len(s.text))
@@ -126,8 +122,26 @@ func (s *source) position(offset int) (line, column int) {
 	if !found {
 		i--
 	}
-	m := s.checkpoints[i]
-	return m.line, m.column + utf8.RuneCount(s.text[m.offset:offset])
+	at := s.advance(s.checkpoints[i], offset)
+	return at.line, at.column
+}
+
+// advance counts the lines and columns from a checkpoint to a later offset.
+func (s *source) advance(from checkpoint, offset int) checkpoint {
+	between := s.text[from.offset:offset]
+	if last := bytes.LastIndexByte(between, '\n'); last >= 0 {
+		return checkpoint{offset, from.line + bytes.Count(between, []byte("\n")), 1 + utf8.RuneCount(between[last+1:])}
+	}
+	return checkpoint{offset, from.line, from.column + utf8.RuneCount(between)}
+}
+
+// abridge removes the middle of a long text, because many problems can quote the same long key.
+func abridge(text string) string {
+	const kept = 300
+	if len(text) <= 2*kept {
+		return text
+	}
+	return strings.ToValidUTF8(text[:kept]+"..."+text[len(text)-kept:], "")
 }
 
 func (s *source) problemAt(path string, offset int, format string, args ...any) Problem {
@@ -136,7 +150,7 @@ func (s *source) problemAt(path string, offset int, format string, args ...any) 
 	if c, found := lookalike.Find(s.stringAt(offset)); found {
 		message += "; the string contains " + c.String()
 	}
-	return Problem{Path: path, Line: line, Column: column, Message: message}
+	return Problem{Path: abridge(path), Line: line, Column: column, Message: abridge(message)}
 }
 
 // stringAt returns the raw text of the JSON string that begins at an offset, up to the first quote

@@ -95,9 +95,11 @@ func syntaxError(text []byte, err error) error {
 			return after(string(text[:i]), fmt.Sprintf("the control character %U, which YAML doesn't allow: delete it", c))
 		}
 	}
-	lines := strings.SplitN(string(text), "\n", at.Line+1)
-	if at.Line <= len(lines) {
-		line := lines[at.Line-1]
+	number := 0
+	for line := range strings.SplitSeq(string(text), "\n") {
+		if number++; number != at.Line {
+			continue
+		}
 		if lookalike.IsFence([]byte(line)) {
 			return strayError(lookalike.Stray{Kind: lookalike.Fence, Line: at.Line, Column: 1})
 		}
