@@ -174,6 +174,8 @@ type side struct {
 type example struct {
 	Caller, Request string
 	Context         []string
+	// When is the text of diff.Witness.When.
+	When string
 	// Hypothetical is true if no such request can actually reach an edge.
 	Hypothetical bool
 }
@@ -188,9 +190,6 @@ func (v *visit) compare(api *apigatewayv1.RestApi, stage, live, edited string) *
 	// The live policy was validated when it was saved.
 	before, _ := v.document(api.GetId(), live)
 	after, err := v.document(api.GetId(), edited)
-	if before == nil && !isPrivate(api) {
-		before = openToAll()
-	}
 	if err != nil {
 		e.Errors = []string{strings.TrimPrefix(err.Error(), "policy document: ")}
 		return e
@@ -213,10 +212,7 @@ func (v *visit) compare(api *apigatewayv1.RestApi, stage, live, edited string) *
 	if stage != "" {
 		under += stage + "/"
 	}
-	if after == nil && !isPrivate(api) {
-		after = openToAll()
-	}
-	r, err := diff.Compare(before, after, diff.Options{Under: under, Budget: compareBudget})
+	r, err := diff.Compare(before, after, diff.Options{Attachment: diff.ToAPI(isPrivate(api)), Under: under, Budget: compareBudget})
 	if err != nil {
 		e.Errors = append(e.Errors, err.Error())
 		return e
@@ -232,25 +228,8 @@ func (v *visit) compare(api *apigatewayv1.RestApi, stage, live, edited string) *
 			e.Loses.Unknown = r.Reason
 		}
 	}
-	// A private API without a policy refuses everybody, whatever else would allow them.
-	if before == nil {
-		e.Loses = side{}
-	}
-	if after == nil {
-		e.Gains = side{}
-	}
 	e.Same = e.Gains == side{} && e.Loses == side{}
 	return e
-}
-
-// openToAll returns a policy that allows everyone, which is how a public API without a policy behaves.
-func openToAll() *policy.Document {
-	d, err := policy.Parse([]byte(`{"Statement":{"Effect":"Allow","Principal":"*","Action":"*","Resource":"*"}}`))
-	if err != nil {
-		// The policy is a constant, so parsing cannot fail.
-		panic(err)
-	}
-	return d
 }
 
 // document parses a policy in the form in which it would be stored. It returns nil if there is no policy.
@@ -279,7 +258,7 @@ func exampleOf(w *diff.Witness, api string) *example {
 	// After the API's prefix, a resource has the form STAGE/METHOD/PATH.
 	stage, rest, _ := strings.Cut(strings.TrimPrefix(w.Request.Resource, api), "/")
 	method, path, _ := strings.Cut(rest, "/")
-	e := &example{Hypothetical: w.Hypothetical, Caller: w.Request.Principal, Request: method + " /" + stage + "/" + path}
+	e := &example{When: w.When, Hypothetical: w.Hypothetical, Caller: w.Request.Principal, Request: method + " /" + stage + "/" + path}
 	if e.Caller == "" {
 		e.Caller = "anybody"
 	}

@@ -79,7 +79,7 @@ func compileMethod(m *edgev1.Stage, r *edgev1.Route, limits limits, models *mode
 		ResourceID:   r.GetResourceId(),
 		ResourcePath: r.GetPath(),
 		HTTPMethod:   r.GetHttpMethod(),
-		Auth:         authOf(r.GetMethod().GetAuthorizationType()),
+		Auth:         policy.AuthOf(r.GetMethod().GetAuthorizationType()),
 		Authorizer:   authorizerOf(m, r.GetMethod()),
 		Scopes:       r.GetMethod().GetAuthorizationScopes().GetValues(),
 		NeedsKey:     r.GetMethod().GetApiKeyRequired(),
@@ -107,10 +107,10 @@ func authorizerCredentials(stage *edgev1.Stage, m *apigatewayv1.Method) string {
 }
 
 func authorizerOf(stage *edgev1.Stage, m *apigatewayv1.Method) *authorizer.Plan {
-	auth := authOf(m.GetAuthorizationType())
+	auth := policy.AuthOf(m.GetAuthorizationType())
 	for _, a := range stage.GetAuthorizers() {
 		// The types TOKEN and REQUEST yield AuthCustom. An authorizer of the wrong type counts as missing.
-		if a.GetId() == m.GetAuthorizerId() && auth == authOf(a.GetType()) {
+		if a.GetId() == m.GetAuthorizerId() && auth == policy.AuthOf(a.GetType()) {
 			// The key includes the stage's count of authorizer cache flushes, so a flush invalidates the
 			// results that edges have cached.
 			key := stage.GetApiId() + "/" + stage.GetName() + "/" + strconv.FormatUint(stage.GetAuthorizerFlushes(), 10)
@@ -118,20 +118,6 @@ func authorizerOf(stage *edgev1.Stage, m *apigatewayv1.Method) *authorizer.Plan 
 		}
 	}
 	return nil
-}
-
-func authOf(authorizationType string) policy.Auth {
-	switch authorizationType {
-	case "", "NONE":
-		return policy.AuthNone
-	case "AWS_IAM":
-		return policy.AuthIAM
-	case "COGNITO_USER_POOLS":
-		return policy.AuthCognito
-	case "JWT":
-		return policy.AuthJWT
-	}
-	return policy.AuthCustom
 }
 
 // limits holds the method settings of a stage, keyed by path/VERB without the leading slash.

@@ -13,6 +13,21 @@ const (
 	AuthJWT     // JWT: policies combine as for AuthCognito
 )
 
+// AuthOf converts a method's authorizationType. An unknown type needs an authorizer, so that it opens nothing.
+func AuthOf(authorizationType string) Auth {
+	switch authorizationType {
+	case "", "NONE":
+		return AuthNone
+	case "AWS_IAM":
+		return AuthIAM
+	case "COGNITO_USER_POOLS":
+		return AuthCognito
+	case "JWT":
+		return AuthJWT
+	}
+	return AuthCustom
+}
+
 // Verdict is the decision of one policy. The zero Verdict means that the policy does not exist.
 type Verdict struct {
 	// Attached is true if the policy exists. For APIs and endpoints, having no policy differs from having a

@@ -27,8 +27,8 @@ Examples:
 
 The exit code is 1 if there is an error, or a warning with --strict.
 
-A file may be JSON, YAML, or the output of get-rest-api, get-role-policy or get-policy-version. In a quoted policy,
-positions refer to the text inside the quotes.`
+A file may be JSON, YAML, an OpenAPI definition, a serverless.yml, or the output of get-rest-api, describe-vpc-endpoints,
+get-role-policy or get-policy-version. In a quoted policy, positions refer to the text inside the quotes.`
 }
 
 var kinds = map[string]policy.Kind{
@@ -86,7 +86,7 @@ func (c *checkCmd) Run(g *cli.Globals) error {
 func (c *checkCmd) check(name string, text []byte) checkJSON {
 	answer := checkJSON{File: name, Kind: c.Kind, OK: true, Findings: []findingJSON{}}
 	add := func(severity string, problems ...policy.Problem) {
-		for _, p := range problems {
+		for _, p := range firstProblems(problems) {
 			answer.Findings = append(answer.Findings, findingJSON{severity, p.Line, p.Column, p.Path, p.Message})
 		}
 		answer.OK = answer.OK && (len(problems) == 0 || severity == "warning" && !c.Strict)
@@ -116,6 +116,11 @@ func (c *checkCmd) check(name string, text []byte) checkJSON {
 	}
 	answer.Statements, answer.Size = doc.Statements(), doc.Size()
 	problems, warnings := lockout.Validate(doc, kind, "")
+	if c.Kind == "auto" && file.kind == "" && (kindFlag{}).of(doc) == policy.IdentityPolicy {
+		// The other findings would advise to open the policy to everyone.
+		add("error", policy.Problem{Message: "Principal is missing in every statement; for the policy of a user or role, add --kind identity"})
+		return answer
+	}
 	add("error", file.withOwnLimit(kind, problems)...)
 	add("warning", warnings...)
 	add("warning", file.foreignStatements()...)

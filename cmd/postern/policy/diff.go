@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,19 +14,20 @@ import (
 
 type diffCmd struct {
 	cli.Client
-	Old       string `arg:"" help:"File with the current policy; - is standard input. An empty file means no policy."`
-	New       string `arg:"" optional:"" help:"File with the changed policy."`
-	Live      string `help:"Compare the given policy with this stage's deployed policy, on the latest requests that the edges have recorded. Pass only the changed policy." placeholder:"API/STAGE"`
-	Context   string `once:"" help:"Compare only requests with the values in this file: a request as for policy eval, in which every member is optional and an empty list means an absent key." placeholder:"FILE"`
-	Under     string `once:"" help:"Compare only requests for resources whose ARN begins with this text." placeholder:"ARN"`
-	Anonymous bool   `help:"Compare only requests by anonymous callers."`
-	ExitCode  bool   `name:"exit-code" help:"Exit with 1 unless the policies are equal."`
+	Old           string   `arg:"" help:"File with the current policy; - is standard input. An empty file means no policy."`
+	New           string   `arg:"" optional:"" help:"File with the changed policy."`
+	Live          string   `help:"Compare the given policy with this stage's deployed policy, on the latest requests that the edges have recorded. Pass only the changed policy." placeholder:"API/STAGE"`
+	Context       string   `once:"" help:"Compare only requests with the values in this file: a request as for policy eval, in which every member is optional and an empty list means an absent key." placeholder:"FILE"`
+	Under         string   `once:"" help:"Compare only requests for resources whose ARN begins with this text." placeholder:"ARN"`
+	Anonymous     bool     `help:"Compare only requests by anonymous callers."`
+	Authorization []string `env:"-" enum:"NONE,AWS_IAM,CUSTOM,COGNITO_USER_POOLS,JWT" help:"Authorization types of the API's methods: NONE, AWS_IAM, CUSTOM, COGNITO_USER_POOLS or JWT. By default, all are considered." placeholder:"TYPE"`
+	ExitCode      bool     `name:"exit-code" help:"Exit with 1 unless it is proven that no caller's access changes."`
 	kindFlag
 }
 
 // Help is shown by `postern policy diff --help`.
 func (diffCmd) Help() string {
-	return `Compares which requests two resource, endpoint, identity or trust policies allow, and prints examples that
+	return `Compares who gets in under two resource, endpoint, identity or trust policies, and prints examples that
 are newly allowed or denied. The result is equal, different, or unknown if the command cannot decide. Equal is proven.
 
 Examples:
@@ -58,7 +60,7 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 		return err
 	}
 	old, changed := oldFile.doc, newFile.doc
-	options := diff.Options{Under: c.Under, Anonymous: c.Anonymous}
+	options := diff.Options{Attachment: c.attachment(g, oldFile, newFile), Under: c.Under, Anonymous: c.Anonymous}
 	found := newMistakes(g, c.Context, old, changed)
 	if c.Context != "" {
 		text, err := readInput(g, c.Context)
@@ -71,7 +73,7 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 		found.warn(0, found.checker.CheckPartial(options.Given))
 	}
 	namesResource := options.Under != "" || options.Given != nil && options.Given.Resource != ""
-	if api := diff.DeployedAPI(oldFile.owned(), newFile.owned()); api != "" && !namesResource && c.Kind != "endpoint" {
+	if api := diff.DeployedAPI(oldFile.owned(), newFile.owned()); api != "" && !namesResource && options.Attachment.Kind != policy.EndpointPolicy {
 		cli.Fprintf(g.Stderr, "Only requests to %s are compared, because one policy is deployed there; "+
 			"for another API, use --under.\n", api)
 		options.Under = api
@@ -85,6 +87,10 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 	} else {
 		cli.Fprintf(g.Stdout, "%s", cli.Lines(result.String()))
 	}
+	isOnlyOfDeny := result.Verdict == diff.Different && result.NewlyAllowed == nil && result.NewlyDenied == nil
+	if isOnlyOfDeny && len(c.Authorization) == 0 && c.of(cmp.Or(old, changed)) != policy.IdentityPolicy {
+		cli.Fprintln(g.Stderr, "If no method has AWS_IAM or a Lambda authorizer, add --authorization NONE.")
+	}
 	switch {
 	case !c.ExitCode:
 		return nil
@@ -94,12 +100,35 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 	return found.exit()
 }
 
+// attachment returns where the policies apply. It guesses that an API is private only if a missing policy needs a meaning,
+// because the requests to a private API are a part of all requests.
+func (c *diffCmd) attachment(g *cli.Globals, old, changed policyFile) *diff.Attachment {
+	kind, isStated := kinds[c.orThatOf(old).orThatOf(changed).Kind]
+	if old.kind != "" && changed.kind != "" && old.kind != changed.kind {
+		kind, isStated = kinds[c.Kind]
+	}
+	if !isStated && (old.doc == nil) != (changed.doc == nil) {
+		doc := cmp.Or(old.doc, changed.doc)
+		switch kind = c.of(doc); {
+		case kind == policy.PrivateResourcePolicy:
+			cli.Fprintln(g.Stderr, "The API is taken to be private, and so closed without a policy; to change that, use --kind.")
+		case kind == policy.ResourcePolicy && !doc.IsTrust():
+			cli.Fprintln(g.Stderr, "The API is taken to be public, and so open without a policy; to change that, use --kind.")
+		}
+	}
+	at := &diff.Attachment{Kind: kind, MayBePrivate: !isStated}
+	for _, name := range c.Authorization {
+		at.Authorizations = append(at.Authorizations, policy.AuthOf(name))
+	}
+	return at
+}
+
 // loadSide reads one of the compared policies. An API without a policy is the same as an empty file.
 func (c *diffCmd) loadSide(g *cli.Globals, name string) (policyFile, error) {
 	file, err := loadFile(g, name)
 	switch {
 	case errors.Is(err, errNoPolicy):
-		return policyFile{}, nil
+		return file, nil
 	case err != nil || file.doc == nil:
 		return file, err
 	}
@@ -107,7 +136,7 @@ func (c *diffCmd) loadSide(g *cli.Globals, name string) (policyFile, error) {
 }
 
 func (c *diffCmd) live(ctx context.Context, g *cli.Globals) error {
-	if c.New != "" || c.Context != "" || c.Under != "" || c.Anonymous {
+	if c.New != "" || c.Context != "" || c.Under != "" || c.Anonymous || len(c.Authorization) > 0 {
 		return cli.Usagef("--live compares one policy with that of the stage, on real requests: give only its file")
 	}
 	file, err := loadFile(g, c.Old)

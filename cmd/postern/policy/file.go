@@ -34,6 +34,14 @@ func (f kindFlag) of(doc *policy.Document) policy.Kind {
 	return kind
 }
 
+// orThatOf returns the kind that a file states, unless the flag is set.
+func (f kindFlag) orThatOf(file policyFile) kindFlag {
+	if _, isSet := kinds[f.Kind]; !isSet {
+		f.Kind = file.kind
+	}
+	return f
+}
+
 // ofEndpoint reports whether a condition tests a key that only requests through a VPC endpoint have, such
 // as aws:SourceVpce.
 func ofEndpoint(c policy.ConditionView) bool {
@@ -90,7 +98,7 @@ func (f kindFlag) load(g *cli.Globals, name string) (*policy.Program, error) {
 
 // problemsOf returns the reasons why the cluster would refuse to save a policy.
 func (f kindFlag) problemsOf(file policyFile) []policy.Problem {
-	kind := f.of(file.doc)
+	kind := f.orThatOf(file).of(file.doc)
 	problems, _ := file.doc.Validate(kind)
 	return file.withOwnLimit(kind, problems)
 }
@@ -135,6 +143,15 @@ func (f policyFile) withOwnLimit(kind policy.Kind, problems []policy.Problem) []
 
 func isAboutSize(p policy.Problem) bool { return p.Line == 0 }
 
+// firstProblems replaces the end of a long list with its length.
+func firstProblems(all []policy.Problem) []policy.Problem {
+	const most = 200
+	if len(all) <= most {
+		return all
+	}
+	return append(all[:most:most], policy.Problem{Message: fmt.Sprintf("%d more are not shown", len(all)-most)})
+}
+
 // loadFile reads the policy in a file, and warns about the errors that would make a command's result misleading.
 func loadFile(g *cli.Globals, name string) (policyFile, error) {
 	text, err := readInput(g, name)
@@ -143,15 +160,14 @@ func loadFile(g *cli.Globals, name string) (policyFile, error) {
 	}
 	file, err := parsePolicy(name, text, policy.ParseGeneral)
 	if err != nil {
-		return policyFile{}, err
+		return file, err
 	}
 	_, warnings := file.doc.Validate(kindFlag{}.of(file.doc))
-	for _, warning := range warnings {
-		if warning.Class == policy.AbsentVariable {
-			cli.Fprintf(g.Stderr, "warning: %s:%s\n", name, warning)
-		}
+	warnings = slices.DeleteFunc(warnings, func(p policy.Problem) bool { return p.Class != policy.AbsentVariable })
+	for _, warning := range firstProblems(warnings) {
+		cli.Fprintf(g.Stderr, "warning: %s:%s\n", name, warning)
 	}
-	for _, warning := range file.foreignStatements() {
+	for _, warning := range firstProblems(file.foreignStatements()) {
 		cli.Fprintf(g.Stderr, "warning: %s: %s\n", name, warning)
 	}
 	return file, nil

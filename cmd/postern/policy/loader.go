@@ -27,7 +27,7 @@ var hclStart = pattern.Lazy(`(?m)^\s*((\w+\s*=\s*)?(jsonencode\(|<<)|(resource|d
 // unquotedExpression matches a value that Terraform's templatefile substitutes.
 var unquotedExpression = pattern.Lazy(`"\s*:\s*\$\{`)
 
-var yamlStart = pattern.Lazy(`(?m)^Statement:`)
+var yamlStart = pattern.Lazy(`(?m)^(Statement|openapi|swagger|provider|resourcePolicy|x-amazon-apigateway-policy):`)
 
 var errNoPolicy = errors.New("the API has no resource policy")
 
@@ -53,7 +53,7 @@ type policyFile struct {
 	attachment
 }
 
-// findPolicy finds the policy in a file, which may be JSON, quoted JSON, YAML, or the whole output of the AWS CLI. It returns any
+// findPolicy finds the policy in a file, which may be JSON, quoted JSON, YAML, or a document that contains it. It returns any
 // other text unchanged, so that the policy's parser says what is wrong.
 func findPolicy(text []byte) (policyText, error) {
 	if _, err := policy.ParseGeneral(text); err == nil {
@@ -62,23 +62,17 @@ func findPolicy(text []byte) (policyText, error) {
 	if plain, err := policy.Unwrap(string(text)); err == nil && plain != string(bytes.TrimSpace(text)) {
 		text = []byte(plain)
 	}
-	root, syntaxErr := document.Parse(text, maxInputFile)
-	for _, output := range []struct {
-		policy *document.Value
-		attachment
-	}{
-		{root.Get("policy"), attachmentToAPI(root)},
-		{root.Get("PolicyDocument"), attachment{kind: "identity", isOfRole: root.Get("RoleName") != nil}},
-		{root.Get("PolicyVersion").Get("Document"), attachment{kind: "identity"}},
-	} {
-		if output.policy != nil {
-			found, err := embeddedPolicy(output.policy)
-			return policyText{json: found, attachment: output.attachment}, err
-		}
+	// The limit on the size also limits what aliases may add.
+	root, syntaxErr := document.Parse(text, len(text))
+	if found, err := findInContainer(root); found.json != nil || err != nil {
+		return found, err
 	}
-	isJSON := bytes.HasPrefix(bytes.TrimSpace(text), []byte("{"))
+	// Regular expressions are slow, and the start of a file shows its format.
+	start := bytes.TrimSpace(text)
+	start = start[:min(len(start), 256<<10)]
+	isJSON := bytes.HasPrefix(start, []byte("{"))
 	switch {
-	case isJSON && !json.Valid(text) && unquotedExpression().Match(text):
+	case isJSON && !json.Valid(text) && unquotedExpression().Match(start):
 		return policyText{}, errors.New("this is a Terraform template, not a policy: " + fromTerraform)
 	case root.Get("Statement") != nil:
 		found, err := embeddedPolicy(root)
@@ -86,27 +80,14 @@ func findPolicy(text []byte) (policyText, error) {
 			found = text
 		}
 		return policyText{json: found}, err
-	case root.Get("id") != nil && root.Get("createdDate") != nil:
-		return policyText{}, errNoPolicy
 	case root.Get("Resources") != nil:
 		return policyText{}, errors.New("this is a CloudFormation template, not a policy: " + fromTemplate)
-	case hclStart().Match(text):
+	case hclStart().Match(start):
 		return policyText{}, errors.New("this is Terraform's HCL, not a policy: " + fromTerraform)
-	case syntaxErr != nil && yamlStart().Match(text):
+	case syntaxErr != nil && (yamlStart().Match(start) || errors.Is(syntaxErr, document.ErrAliasesTooLarge)):
 		return policyText{}, syntaxErr
 	}
 	return policyText{json: text}, nil
-}
-
-func attachmentToAPI(api *document.Value) (a attachment) {
-	if id := api.Get("id"); id != nil {
-		a.owner = id.Text
-	}
-	types := api.Get("endpointConfiguration").Get("types")
-	if types != nil && len(types.Items) == 1 && types.Items[0].Text == "PRIVATE" {
-		a.kind = "private"
-	}
-	return a
 }
 
 func embeddedPolicy(v *document.Value) ([]byte, error) {
@@ -124,75 +105,11 @@ func embeddedPolicy(v *document.Value) ([]byte, error) {
 	return []byte(plain), err
 }
 
-// alignedJSON writes each value on the line that it has in its file, so that a problem's line refers to that file.
-type alignedJSON struct {
-	out          []byte
-	line, column int
-}
-
-func (w *alignedJSON) write(text string) {
-	w.out = append(w.out, text...)
-	w.column += len(text)
-}
-
-func (w *alignedJSON) writeAt(at *document.Value, text string) {
-	for ; w.line < at.Line; w.line++ {
-		w.write("\n")
-		w.column = 1
-	}
-	w.write(strings.Repeat(" ", max(at.Column-w.column, 0)) + text)
-}
-
-func (w *alignedJSON) writeString(at *document.Value, text string) {
-	// Encoding a string cannot fail.
-	quoted, _ := json.Marshal(text)
-	w.writeAt(at, string(quoted))
-}
-
-func isTemplateFunction(v *document.Value) bool {
-	return v.Tag != "" || len(v.Fields) == 1 && (v.Fields[0].Key == "Ref" || strings.HasPrefix(v.Fields[0].Key, "Fn::"))
-}
-
-func (w *alignedJSON) writeValue(v *document.Value) (err error) {
-	switch {
-	case isTemplateFunction(v):
-		return fmt.Errorf("line %d calls a function of a CloudFormation template: %s", v.Line, fromTemplate)
-	case v.Kind == document.Null:
-		w.writeAt(v, "null")
-	case v.Kind == document.List:
-		w.writeAt(v, "[")
-		for i, item := range v.Items {
-			w.separate(i)
-			err = cmp.Or(err, w.writeValue(item))
-		}
-		w.write("]")
-	case v.Kind == document.Map:
-		w.writeAt(v, "{")
-		for i, field := range v.Fields {
-			w.separate(i)
-			w.writeString(field.At, field.Key)
-			w.write(":")
-			err = cmp.Or(err, w.writeValue(field.Value))
-		}
-		w.write("}")
-	default:
-		// A policy compares all values as strings, and an account's ID must keep its leading zeros.
-		w.writeString(v, v.Text)
-	}
-	return err
-}
-
-func (w *alignedJSON) separate(index int) {
-	if index > 0 {
-		w.write(",")
-	}
-}
-
 // parsePolicy parses the policy in a file's text.
 func parsePolicy(name string, text []byte, parse func([]byte) (*policy.Document, error)) (policyFile, error) {
 	found, err := findPolicy(text)
 	if err != nil {
-		return policyFile{}, fmt.Errorf("%s: %w", name, err)
+		return policyFile{attachment: found.attachment}, fmt.Errorf("%s: %w", name, err)
 	}
 	doc, err := parse(found.json)
 	if err != nil {

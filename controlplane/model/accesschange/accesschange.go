@@ -2,7 +2,6 @@
 package accesschange
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -17,10 +16,7 @@ import (
 const (
 	// laterKnown is the placeholder in change sets for a value that is known only after the deployment.
 	laterKnown = "{{changeSet:KNOWN_AFTER_APPLY}}"
-	// open is a policy that allows everything. It is the effective policy of a VPC endpoint or a
-	// non-private API that has no policy of its own.
-	open = `{"Statement":{"Effect":"Allow","Principal":"*","Action":"*","Resource":"*"}}`
-	api  = "AWS::ApiGateway::RestApi"
+	api        = "AWS::ApiGateway::RestApi"
 )
 
 // Of compares a resource's policy before and after a change, to find the requests that are newly
@@ -32,7 +28,7 @@ func Of(r *cfnv1.ResourceChange, stack string) (result *diff.Result, note string
 		return nil, "What changes inside the nested stack is not compared: name its template, and its name with --stack."
 	}
 	before, after := propertiesOf(r)
-	old, next := before.policy(kind), after.policy(kind)
+	old, next := before.written(), after.written()
 	switch {
 	case kind != api:
 	case before.isPrivate() && !after.isPrivate():
@@ -44,7 +40,7 @@ func Of(r *cfnv1.ResourceChange, stack string) (result *diff.Result, note string
 	}
 	// Merging a definition does not remove the existing policy.
 	if after["Mode"] == "merge" && before["Policy"] == nil && after.written() == "" {
-		next = cmp.Or(before.written(), next)
+		next = old
 	}
 	if strings.Contains(old+next, "****") {
 		note = strings.TrimSpace(note + " **** stands for a parameter with NoEcho in the policy: a change of its value is not compared.")
@@ -53,6 +49,13 @@ func Of(r *cfnv1.ResourceChange, stack string) (result *diff.Result, note string
 		return nil, note
 	}
 	var options diff.Options
+	switch {
+	case kind == "AWS::EC2::VPCEndpoint":
+		options.Attachment = &diff.Attachment{Kind: policy.EndpointPolicy}
+	case kind == api:
+		options.Attachment = diff.ToAPI(before.isPrivate() && after.isPrivate())
+		options.Attachment.MayBePrivate = before.isPrivate() || after.isPrivate()
+	}
 	if arn := strings.Split(stack, ":"); kind == api && len(arn) == 6 {
 		options.Under = "arn:" + arn[1] + ":execute-api:" + arn[3] + ":" + arn[4] + ":" + r.GetPhysicalResourceId() + "/"
 	}
@@ -124,12 +127,4 @@ func (p properties) written() string {
 		}
 	}
 	return ""
-}
-
-// policy returns the effective policy of a resource, or an empty string if it allows nothing.
-func (p properties) policy(kind string) string {
-	if kind == "AWS::EC2::VPCEndpoint" || kind == api && !p.isPrivate() {
-		return cmp.Or(p.written(), open)
-	}
-	return p.written()
 }

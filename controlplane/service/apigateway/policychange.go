@@ -4,9 +4,9 @@ import (
 	"context"
 	"log/slog"
 
+	"github.com/posternhq/postern/controlplane/service/apigateway/difference"
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/dataplane/policy/diff"
-	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -17,6 +17,7 @@ type policyChange struct {
 	// under is the prefix that the ARNs of all the stage's methods share.
 	under      string
 	live, next string
+	attachment *diff.Attachment
 }
 
 // changeOfPolicy returns the policy change that a deployment of the API to a
@@ -25,29 +26,16 @@ type policyChange struct {
 func changeOfPolicy(a *restAPI, stage string) *policyChange {
 	served := a.child(statev1.Type_TYPE_STAGE, stage).GetStage()
 	live := a.child(statev1.Type_TYPE_DEPLOYMENT, served.GetDeploymentId()).GetDeployment().GetRestApi()
-	if live == nil || effectivePolicy(live) == effectivePolicy(a.RestApi) {
+	if live == nil || live.GetPolicy() == a.GetPolicy() {
 		return nil
 	}
 	return &policyChange{
 		api: a.GetId(), stage: stage,
 		under: "arn:" + policy.PartitionOf(a.who.Region) + ":execute-api:" + a.who.Region + ":" + a.who.Account +
 			":" + a.GetId() + "/" + stage + "/",
-		live: effectivePolicy(live), next: effectivePolicy(a.RestApi),
+		live: live.GetPolicy(), next: a.GetPolicy(),
+		attachment: diff.ToAPI(isPrivate(a.RestApi), difference.Authorizations(a.content())...),
 	}
-}
-
-// openPolicy allows every call. When policies are compared, it stands in for the missing policy of a public
-// API. A private API without a policy allows nothing, and can't be deployed.
-const openPolicy = `{"Statement":{"Effect":"Allow","Principal":"*","Action":"*","Resource":"*"}}`
-
-func effectivePolicy(a *apigatewayv1.RestApi) string {
-	switch {
-	case a.Policy != nil:
-		return a.GetPolicy()
-	case isPrivate(a):
-		return ""
-	}
-	return openPolicy
 }
 
 // changeBudget limits the work of comparing a stage's old and new resource policies for the log (see
@@ -102,5 +90,5 @@ func (c *policyChange) compare() (diff.Result, error) {
 			return diff.Result{}, err
 		}
 	}
-	return diff.Compare(docs[0], docs[1], diff.Options{Under: c.under, Budget: changeBudget})
+	return diff.Compare(docs[0], docs[1], diff.Options{Attachment: c.attachment, Under: c.under, Budget: changeBudget})
 }

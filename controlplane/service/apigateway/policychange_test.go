@@ -76,7 +76,7 @@ func TestPolicyChange(t *testing.T) {
 // TestPolicyChangeFails checks that a failed comparison is only logged.
 func TestPolicyChangeFails(t *testing.T) {
 	var out bytes.Buffer
-	c := &policyChange{live: "no policy", next: openPolicy}
+	c := &policyChange{live: "no policy"}
 	c.log(context.Background(), slog.New(slog.NewTextHandler(&out, nil)))
 	if !strings.Contains(out.String(), "level=ERROR") || !strings.Contains(out.String(), "can't compare policies") {
 		t.Errorf("log: %s", out.String())

@@ -13,6 +13,9 @@ import (
 
 // Options restrict a comparison; the zero value compares all requests.
 type Options struct {
+	// Attachment, if set, compares who gets in instead of what each policy alone allows. The result is then Equal only if
+	// no real caller's access can change, whatever the other policies say, and every witness is such a change.
+	Attachment *Attachment
 	// Given limits the comparison to requests that have the same value as Given in each non-empty field and
 	// in each key of Context. An empty list in Context means that the key is absent.
 	Given *policy.Query
@@ -30,8 +33,8 @@ type Options struct {
 const DefaultBudget = 300_000_000
 
 // Compare looks for requests that new allows and old does not, and the reverse.
-// A nil document means that there is no policy, which allows nothing. Both
-// documents must be attached to a resource, or both to a caller. Compare
+// A nil document means that there is no policy, which by itself allows nothing.
+// Both documents must be attached to a resource, or both to a caller. Compare
 // returns an error if the options are invalid.
 func Compare(old, new *policy.Document, o Options) (Result, error) {
 	g, err := newGiven(&o)
@@ -47,37 +50,43 @@ func Compare(old, new *policy.Document, o Options) (Result, error) {
 	if g.scope, err = scopeOf(old, new, g.attached, &o); err != nil {
 		return Result{}, err
 	}
+	if o.Attachment.appliesTo(g, old == nil || new == nil) {
+		g.attachment = o.Attachment
+		g.mentionsDomains = strings.Contains(o.Under+string(text(old))+string(text(new)), domainNames)
+	}
 	o.Budget = cmp.Or(o.Budget, DefaultBudget)
 	if text(old) != nil && bytes.Equal(text(old), text(new)) {
 		return Result{Verdict: Equal}, nil
 	}
 	c := &comparison{old: old, new: new, given: g, budget: &budget{left: o.Budget}, total: o.Budget}
-	if c.judge, err = newJudge(old, new); err != nil {
+	if c.judge, err = newJudge(g, old, new); err != nil {
 		return Result{}, err
 	}
 	c.variables = c.variableKeys()
-	var r Result
+	// No other policy can make up for a trust policy's silence.
+	return c.run(o.Attachment != nil && g.scope != roleAssumptions), nil
+}
+
+// run searches in all directions. denyCounts says whether the verdict depends on the kind of a denial.
+func (c *comparison) run(denyCounts bool) Result {
+	r := Result{Verdict: Equal}
 	for _, d := range directions {
-		w, reason := c.find(&d)
-		if w != nil {
+		counts := denyCounts || !d.isOfDeny
+		switch w, reason := c.find(&d); {
+		case w != nil:
 			*d.slot(&r) = w
-		} else if reason != "" {
+			if counts {
+				r.Verdict = Different
+			}
+		case reason != "":
 			r.Undecided = append(r.Undecided, d.name)
 			r.Reason = cmp.Or(r.Reason, reason)
+			if counts && r.Verdict == Equal {
+				r.Verdict = Unknown
+			}
 		}
 	}
-	switch {
-	case r.NewlyAllowed != nil || r.NewlyDenied != nil:
-		r.Verdict = Different
-	case slices.Contains(r.Undecided, newlyAllowed) || slices.Contains(r.Undecided, newlyDenied):
-		r.Verdict = Unknown
-	default:
-		r.Verdict = Equal
-	}
-	if len(r.Undecided) == 0 {
-		r.Reason = ""
-	}
-	return r, nil
+	return r
 }
 
 // attached reports whether the documents are identity policies, which are attached to a caller and have no
@@ -107,48 +116,6 @@ func text(d *policy.Document) []byte {
 		return nil
 	}
 	return d.Text()
-}
-
-// direction is one way in which two decisions may differ, such as newly allowed or newly denied.
-type direction struct {
-	name string
-	slot func(*Result) **Witness
-	// goals returns the formulas that a request must satisfy for the two policies to differ in this
-	// direction. The first formula is logically redundant, but lets the search skip the statements that
-	// both policies share. For example, a newly allowed request must match an added Allow or a removed
-	// Deny.
-	//
-	// shows reports whether the old and the new effect differ in this direction.
-	goals func(old, new ruling) []*formula
-	shows func(old, new policy.Effect) bool
-}
-
-const (
-	newlyAllowed = "newly_allowed"
-	newlyDenied  = "newly_denied"
-)
-
-var directions = []direction{
-	{newlyAllowed, func(r *Result) **Witness { return &r.NewlyAllowed },
-		func(old, new ruling) []*formula {
-			return []*formula{some(slices.Concat(new.changedAllow, old.changedDeny)...), new.allows(), not(old.allows())}
-		},
-		func(old, new policy.Effect) bool { return new == policy.Allow && old != policy.Allow }},
-	{newlyDenied, func(r *Result) **Witness { return &r.NewlyDenied },
-		func(old, new ruling) []*formula {
-			return []*formula{some(slices.Concat(old.changedAllow, new.changedDeny)...), old.allows(), not(new.allows())}
-		},
-		func(old, new policy.Effect) bool { return old == policy.Allow && new != policy.Allow }},
-	{"newly_explicit", func(r *Result) **Witness { return &r.NewlyExplicit },
-		func(old, new ruling) []*formula {
-			return []*formula{some(new.changedDeny...), new.denies(), old.silent()}
-		},
-		func(old, new policy.Effect) bool { return old == policy.Silent && new == policy.ExplicitDeny }},
-	{"newly_silent", func(r *Result) **Witness { return &r.NewlySilent },
-		func(old, new ruling) []*formula {
-			return []*formula{some(old.changedDeny...), old.denies(), new.silent()}
-		},
-		func(old, new policy.Effect) bool { return old == policy.ExplicitDeny && new == policy.Silent }},
 }
 
 type comparison struct {
@@ -280,7 +247,7 @@ func (c *comparison) search(p *problem, m mode, d *direction) ([]*value, *search
 	share := min(c.budget.left, c.total/8)
 	s := &search{dims: p.dims, mode: m, budget: &budget{left: share}}
 	var goals []*formula
-	for _, f := range append(d.goals(p.old, p.new), p.links...) {
+	for _, f := range append(d.goals(p), p.links...) {
 		goals = appendGoal(goals, f)
 	}
 	if m != loose {

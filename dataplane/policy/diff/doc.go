@@ -34,6 +34,8 @@
 // explicit, or no longer is, is reported separately, since it matters only if
 // another policy allows the request.
 //
-// The package compares single policies, not combinations of policies. Compare
-// is safe for concurrent use.
+// With Options.Attachment, the package compares access instead: whether an edge
+// admits a caller, for every decision of the caller's policies or an authorizer.
+//
+// Compare is safe for concurrent use.
 package diff

@@ -19,6 +19,10 @@ type given struct {
 	// anonymous.
 	attached bool
 	scope    scope
+	// attachment is nil unless the comparison is about access under a resource policy or an endpoint policy.
+	attachment *Attachment
+	// mentionsDomains is true if the policy may be that of a private domain name.
+	mentionsDomains bool
 	// kind and caller describe the principal of Options.Given, if it has one: its index in callerKinds and
 	// its encoded form.
 	kind   int
@@ -175,7 +179,11 @@ func (g *given) actions() *dimension {
 	case roleAssumptions:
 		stated = &base{languages: []language{g.shape("sts:{a+}")}, first: []string{"sts:assumerole"}}
 	}
-	return one("action", &space{edge: exact(invoke), stated: stated})
+	edge := exact(invoke)
+	if g.hasOnlyRealCalls() {
+		edge.languages = []language{g.shape(invoke, strings.ToLower(invalidateCache))}
+	}
+	return one("action", &space{edge: edge, stated: stated})
 }
 
 // admits reports whether a request with this action and resource is among those to compare.
@@ -207,7 +215,7 @@ func (g *given) resources() *dimension {
 	}
 	var forms []string
 	for _, partition := range []string{"aws", "aws-cn", "aws-us-gov"} {
-		for _, verb := range []string{"GET", "POST", "PUT", "DELETE", "PATCH", "HEAD", "OPTIONS"} {
+		for _, verb := range verbs {
 			forms = append(forms, "arn:"+partition+":execute-api:{r+}:{d12}:{k10}/{s+}/"+verb+"/{p*}")
 		}
 	}
@@ -217,6 +225,9 @@ func (g *given) resources() *dimension {
 			first:     []string{"arn:aws:execute-api:us-east-1:" + exampleAccount + ":" + exampleRest},
 		},
 		stated: &base{languages: []language{g.shape(apiARN)}},
+	}
+	if g.hasOnlyRealCalls() {
+		s.stated.languages = []language{g.shape(g.realResources()...)}
 	}
 	if g.scope == allServices {
 		// Actions such as ec2:DescribeVpcs have the resource "*", which only the pattern "*" matches.

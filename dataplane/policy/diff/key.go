@@ -36,7 +36,7 @@ var keyShapes = sync.OnceValue(func() map[string]keyShape {
 		"aws:vpcsourceip":            {forms: []string{"{h+}"}, test: isAddress, first: []string{"10.0.0.1"}, private: '+', public: '-'},
 		"aws:sourceip":               {forms: []string{"{h+}"}, test: isAddress, first: []string{"203.0.113.1"}, private: '-', public: '+'},
 		"aws:referer":                {forms: []string{"{v+}"}, private: '?', public: '?'},
-		"aws:useragent":              {forms: []string{"{v+}"}, private: '?', public: '?'},
+		"aws:useragent":              {forms: []string{"{v}", "{v}{t*}{v}"}, private: '?', public: '?'},
 		"aws:securetransport":        {forms: []string{"true"}, private: '+', public: '+'},
 		"aws:resourceaccount":        {forms: []string{"{d12}"}, first: []string{exampleAccount}, private: '+', public: '+'},
 		"aws:requestedregion":        {forms: []string{"{r+}"}, first: []string{exampleRegion}, private: '+', public: '+'},

@@ -34,7 +34,11 @@ type problem struct {
 
 // ruling holds the formulas of one policy's statements, grouped by effect.
 type ruling struct {
+	isAbsent    bool
 	allow, deny []*formula
+	// direct and named restrict the Allow statements to the grades allowedDirectly and allowedByName. denyOfCall holds the Deny
+	// statements for execute-api:Invoke, without their actions. All three are empty without an Attachment.
+	direct, named, denyOfCall []*formula
 	// changedAllow and changedDeny hold the Allow and Deny statements that the other policy lacks. If the
 	// two policies decide a request differently, at least one such statement applies to it.
 	changedAllow, changedDeny []*formula
@@ -97,6 +101,9 @@ func newProblem(old, new *policy.Document, g *given, variables map[string]*strin
 			p.edgeLinks = append(p.edgeLinks, some(not(holds(p.absent(name))), holds(p.anonymous())))
 		}
 	}
+	if g.hasOnlyRealCalls() {
+		p.links = append(p.links, p.realCalls()...)
+	}
 	return p
 }
 
@@ -137,31 +144,47 @@ func eachKey(d *policy.Document, f func(key string, variable bool)) {
 	}
 }
 
-func (p *problem) ruling(d *policy.Document) ruling {
-	var r ruling
+func (p *problem) ruling(d *policy.Document) (r ruling) {
 	if d == nil {
-		return r
+		return ruling{isAbsent: true}
 	}
 	for i := range d.Statements() {
 		v := d.View(i)
-		parts := []*formula{
-			p.principal(v.Principal, v.Effect == policy.ExplicitDeny),
-			p.action(v.Action),
-			p.resource(v.Resource, d.ResourcePatterns(i)),
-		}
+		principal := p.principal(v.Principal, v.Effect == policy.ExplicitDeny)
+		action := p.action(v.Action)
+		parts := []*formula{p.resource(v.Resource, d.ResourcePatterns(i))}
 		for j := range v.Conditions {
 			if c := &v.Conditions[j]; p.names[c.Key] == "" {
 				p.names[c.Key] = c.Name
 			}
 			parts = append(parts, p.condition(&v.Conditions[j]))
 		}
-		if f := all(parts...); v.Effect == policy.Allow {
+		rest := all(parts...)
+		if f := all(principal, action, rest); v.Effect == policy.Allow {
 			r.allow = append(r.allow, f)
 		} else {
 			r.deny = append(r.deny, f)
 		}
+		switch {
+		case p.given.attachment == nil:
+		case v.Effect == policy.Allow:
+			direct, named := p.closerMatches(*v.Principal)
+			r.direct = append(r.direct, all(direct, action, rest))
+			r.named = append(r.named, all(named, action, rest))
+		case coversCalls(v.Action):
+			r.denyOfCall = append(r.denyOfCall, all(principal, rest))
+		}
 	}
 	return r
+}
+
+// closerMatches returns the callers to whom the Principal of an Allow gives the grades allowedDirectly and allowedByName.
+func (p *problem) closerMatches(v policy.PrincipalView) (direct, named *formula) {
+	if v.Negated {
+		return p.principal(&v, false), never
+	}
+	v.Accounts = nil
+	return p.principal(&v, false), all(p.fact("arn", v.Exact), not(p.kind("role")))
 }
 
 // atom returns the named test on the request part dim. It creates the test on first use, so that identical

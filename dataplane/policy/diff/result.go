@@ -37,7 +37,7 @@ type Result struct {
 	NewlyDenied  *Witness `json:"newly_denied,omitempty"`
 	// NewlyExplicit is a request that the new policy denies explicitly and the old
 	// one implicitly; NewlySilent is the reverse. This matters only if another
-	// policy allows the request, and does not affect the Verdict.
+	// policy allows the request, and affects the Verdict only with an Attachment.
 	NewlyExplicit *Witness `json:"newly_explicit,omitempty"`
 	NewlySilent   *Witness `json:"newly_silent,omitempty"`
 }
@@ -47,6 +47,8 @@ type Witness struct {
 	Request policy.Query `json:"request"`
 	Old     Outcome      `json:"old"`
 	New     Outcome      `json:"new"`
+	// When says what else must hold for the caller's access to change, unless the decisions show that.
+	When string `json:"when,omitempty"`
 	// Hypothetical is true if the example is an API call that no real client could make, and no realistic
 	// call was found that shows the same difference. The difference may then not matter in practice.
 	Hypothetical bool `json:"hypothetical,omitempty"`
@@ -93,6 +95,8 @@ type Outcome struct {
 	policy.Decision
 	// Sid is the Sid of the deciding statement.
 	Sid string
+	// NoPolicy is true if an API or endpoint has no policy, which can admit callers.
+	NoPolicy bool
 }
 
 // MarshalJSON writes the effect as allow, explicit-deny or implicit-deny.
@@ -102,7 +106,8 @@ func (o Outcome) MarshalJSON() ([]byte, error) {
 		Statement *int   `json:"statement,omitempty"`
 		Sid       string `json:"sid,omitempty"`
 		Delegated bool   `json:"delegated,omitempty"`
-	}{Decision: effectWords[o.Effect], Sid: o.Sid, Delegated: o.Delegated}
+		NoPolicy  bool   `json:"no_policy,omitempty"`
+	}{NoPolicy: o.NoPolicy, Decision: effectWords[o.Effect], Sid: o.Sid, Delegated: o.Delegated}
 	if o.Statement >= 0 {
 		out.Statement = &o.Statement
 	}
@@ -113,6 +118,9 @@ var effectWords = map[policy.Effect]string{policy.Allow: "allow", policy.Explici
 
 // String returns text such as: allow by statement 0 (Endpoints).
 func (o Outcome) String() string {
+	if o.NoPolicy {
+		return "no policy"
+	}
 	s := effectWords[o.Effect]
 	if o.Statement >= 0 {
 		s += fmt.Sprintf(" by statement %d", o.Statement)
@@ -137,6 +145,8 @@ func (r Result) String() string {
 		b.WriteString(": both policies allow the same requests\n")
 	case r.Verdict == Unknown:
 		b.WriteString(": " + r.Reason + "\n")
+	case r.NewlyAllowed == nil && r.NewlyDenied == nil:
+		b.WriteString(": only one policy denies some requests explicitly, which decides if a Lambda authorizer or an IAM policy allows them\n")
 	default:
 		b.WriteByte('\n')
 	}
@@ -178,4 +188,7 @@ func (w *Witness) write(b *strings.Builder) {
 	}
 	line("old", w.Old.String())
 	line("new", w.New.String())
+	if w.When != "" {
+		line("if", w.When)
+	}
 }

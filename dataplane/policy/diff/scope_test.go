@@ -183,13 +183,15 @@ func TestSmallWorldOfServices(t *testing.T) {
 		if err != nil || len(r.Undecided) > 0 {
 			t.Fatalf("seed %d: %v, %s", seed, err, r)
 		}
-		j, err := newJudge(old, changed)
+		j, err := newJudge(&given{}, old, changed)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, request := range requests {
+			_, from := j.decide(j.old, request)
+			_, to := j.decide(j.new, request)
 			for _, d := range directions {
-				if d.shows(j.old.Eval(request).Effect, j.new.Eval(request).Effect) && *d.slot(&r) == nil {
+				if _, shows := d.shows(j.given, nil, from, to); shows && *d.slot(&r) == nil {
 					t.Fatalf("seed %d: %s is not reported for %s on %s\n%s\n%s",
 						seed, d.name, request.Action, request.Resource, old.Text(), changed.Text())
 				}

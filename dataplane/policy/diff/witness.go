@@ -10,57 +10,81 @@ import (
 
 // judge holds both policies in compiled form, to check the search's example requests with the same
 // evaluator that edges use.
-type judge struct{ old, new *policy.Program }
+type judge struct {
+	given    *given
+	old, new compiled
+}
 
-func newJudge(old, new *policy.Document) (*judge, error) {
-	before, err := compile(old)
+// compiled holds a policy's programs, which are nil if there is no policy. named is also nil without an Attachment.
+type compiled struct{ whole, named *policy.Program }
+
+func newJudge(g *given, old, new *policy.Document) (*judge, error) {
+	before, err := g.compile(old)
 	if err != nil {
 		return nil, err
 	}
-	after, err := compile(new)
-	return &judge{before, after}, err
+	after, err := g.compile(new)
+	return &judge{g, before, after}, err
 }
 
-func compile(d *policy.Document) (*policy.Program, error) {
+func (g *given) compile(d *policy.Document) (c compiled, err error) {
 	switch {
 	case d == nil:
-		return nil, nil
-	case d.View(0).Principal == nil:
-		return policy.CompileIdentity(d)
+	case g.attached:
+		c.whole, err = policy.CompileIdentity(d)
+	default:
+		c.whole, err = policy.Compile(d)
+		if err == nil && g.attachment != nil {
+			c.named, err = policy.CompileNamed(d)
+		}
 	}
-	return policy.Compile(d)
+	return c, err
 }
 
-func decide(p *policy.Program, r *policy.Request) Outcome {
-	out := Outcome{Decision: p.Eval(r)}
+func (j *judge) decide(c compiled, r *policy.Request) (Outcome, grade) {
+	out := Outcome{Decision: c.whole.Eval(r)}
 	if out.Statement >= 0 {
-		out.Sid = p.Document().Sid(out.Statement)
+		out.Sid = c.whole.Document().Sid(out.Statement)
 	}
-	return out
+	switch {
+	case c.whole == nil:
+		out.NoPolicy = j.given.attachment != nil
+		return out, noPolicy
+	case out.Effect == policy.ExplicitDeny:
+		return out, denied
+	case out.Effect == policy.Silent:
+		return out, unmentioned
+	case out.Delegated:
+		return out, allowedByAccount
+	case c.named.Eval(r).Effect == policy.Allow:
+		return out, allowedByName
+	}
+	return out, allowedDirectly
 }
 
-// shows evaluates a request with both policies, and reports whether their decisions differ in the direction
-// d.
-func (j *judge) shows(q *policy.Query, d *direction) (old, new Outcome, ok bool) {
+// replay evaluates a request with both policies. It returns nil unless their decisions differ in the direction d.
+func (j *judge) replay(q *policy.Query, d *direction) *Witness {
 	r, err := q.Request()
 	if err != nil {
-		return old, new, false
+		return nil
 	}
-	old, new = decide(j.old, r), decide(j.new, r)
-	return old, new, d.shows(old.Effect, new.Effect)
+	old, from := j.decide(j.old, r)
+	changed, to := j.decide(j.new, r)
+	when, ok := d.shows(j.given, r.Principal, from, to)
+	if !ok {
+		return nil
+	}
+	return &Witness{Request: *q, Old: old, New: changed, When: when}
 }
 
 // witness builds an example request from the values that the search chose, and simplifies it. It returns
 // nil if the two policies turn out not to differ on that request in the direction d.
 func (c *comparison) witness(p *problem, m mode, values []*value, d *direction) *Witness {
 	q := c.query(p, values)
-	if _, _, ok := c.judge.shows(q, d); !ok {
+	s := shortening{given: c.given, mode: m, shows: func(q *policy.Query) bool { return c.judge.replay(q, d) != nil }}
+	if !s.shows(q) {
 		return nil
 	}
-	s := shortening{given: c.given, mode: m, shows: func(q *policy.Query) bool {
-		_, _, ok := c.judge.shows(q, d)
-		return ok
-	}}
 	s.caller(q)
 	s.partition(q)
 	if m == loose && c.given.scope != apiCalls {
@@ -70,12 +94,11 @@ func (c *comparison) witness(p *problem, m mode, values []*value, d *direction) 
 		s.resource(q)
 	}
 	s.context(q)
-	// Only an API call can be marked Hypothetical. That mark means that no edge would receive such a
-	// request, which is meaningless for other services.
-	w := &Witness{Request: *q, Hypothetical: m == loose && (c.given.scope == apiCalls || isAPIAction(q.Action))}
-	var ok bool
-	if w.Old, w.New, ok = c.judge.shows(q, d); !ok {
-		return nil
+	w := c.judge.replay(q, d)
+	if w != nil {
+		// Only an API call can be marked Hypothetical. That mark means that no edge would receive such a
+		// request, which is meaningless for other services.
+		w.Hypothetical = m == loose && (c.given.scope == apiCalls || isAPIAction(q.Action))
 	}
 	return w
 }
@@ -89,7 +112,7 @@ func (c *comparison) query(p *problem, values []*value) *policy.Query {
 		Account:  c.given.query.Account,
 		Context:  map[string]policy.Values{},
 	}
-	for _, known := range []string{policy.DefaultAction, "execute-api:InvalidateCache", "execute-api:ManageConnections"} {
+	for _, known := range []string{policy.DefaultAction, invalidateCache, "execute-api:ManageConnections"} {
 		if strings.EqualFold(q.Action, known) {
 			q.Action = known
 		}

@@ -167,21 +167,23 @@ func (c collector) authorizer(name string, a, b *apigatewayv1.Authorizer) {
 	}
 }
 
-// open is a resource policy that allows all calls. It is equivalent to having no policy, unless the API is
-// private.
-const open = `{"Statement":{"Effect":"Allow","Principal":"*","Action":"execute-api:Invoke","Resource":"execute-api:/*"}}`
+// Authorizations returns the authorization types of a deployment's methods.
+func Authorizations(d *statev1.Deployment) (all []policy.Auth) {
+	for _, m := range methodsOf(d) {
+		all = append(all, policy.AuthOf(m.GetAuthorizationType()))
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
 
-// policies compares the resource policies of two versions of an API.
-func policies(before, after *apigatewayv1.RestApi, at Stage) (*diff.Result, error) {
-	if before == nil || before.GetPolicy() == after.GetPolicy() {
+// policies compares who may call the methods of the new version under the old and the new resource policy.
+func policies(before, after *statev1.Deployment, at Stage) (*diff.Result, error) {
+	texts := []string{before.GetRestApi().GetPolicy(), after.GetRestApi().GetPolicy()}
+	if before.GetRestApi() == nil || texts[0] == texts[1] {
 		return nil, nil
 	}
 	var docs [2]*policy.Document
-	for i, a := range []*apigatewayv1.RestApi{before, after} {
-		text := a.GetPolicy()
-		if text == "" && !at.Private {
-			text = open
-		}
+	for i, text := range texts {
 		if text == "" {
 			continue
 		}
@@ -193,6 +195,6 @@ func policies(before, after *apigatewayv1.RestApi, at Stage) (*diff.Result, erro
 			return nil, err
 		}
 	}
-	r, err := diff.Compare(docs[0], docs[1], diff.Options{Under: at.ARN})
+	r, err := diff.Compare(docs[0], docs[1], diff.Options{Under: at.ARN, Attachment: diff.ToAPI(at.Private, Authorizations(after)...)})
 	return &r, err
 }

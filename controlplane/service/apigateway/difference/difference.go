@@ -77,7 +77,7 @@ func Of(before, after *statev1.Deployment, at Stage) (*Difference, error) {
 	d.Changes = append(d.Changes, settings(before.GetRestApi(), after.GetRestApi())...)
 	d.Access = append(d.Access, access(before, after, old, changed)...)
 	var err error
-	if d.Policy, err = policies(before.GetRestApi(), after.GetRestApi(), at); err != nil {
+	if d.Policy, err = policies(before, after, at); err != nil {
 		return nil, fmt.Errorf("resource policy: %w", err)
 	}
 	if d.Policy != nil && d.Policy.Verdict != diff.Equal {

@@ -166,7 +166,7 @@ func TestPolicies(t *testing.T) {
 	}{
 		{"another endpoint", one, two, true, diff.Different, true, false},
 		{"an endpoint less", two, one, true, diff.Different, false, true},
-		{"a public API without a policy is open", base, with(""), false, diff.Equal, false, false},
+		{"an Allow for all overrides a silent authorizer", base, with(""), false, diff.Different, true, false},
 		{"a private API without a policy is closed", base, with(""), true, diff.Different, true, false},
 		{"no longer open", base, one, false, diff.Different, false, true},
 	} {

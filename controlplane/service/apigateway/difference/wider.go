@@ -151,22 +151,16 @@ func routerOf(d *statev1.Deployment) (*route.Router[string], error) {
 
 // describeWiderPolicy describes how the new resource policy allows more than the old one, or returns an empty string.
 func describeWiderPolicy(before, after *statev1.Deployment, at Stage) (string, error) {
-	// For such a method, an Allow of the resource policy admits callers whom no other policy allows, and a Deny overrides
-	// the other policies. A missing policy is then not the same as one that allows everything.
-	combinesPolicies := slices.ContainsFunc(slices.Collect(maps.Values(methodsOf(after))), func(m *apigatewayv1.Method) bool {
-		return m.GetAuthorizationType() == "AWS_IAM" || m.GetAuthorizationType() == "CUSTOM"
-	})
-	at.Private = at.Private || combinesPolicies && before.GetRestApi().GetPolicy() == ""
-	result, err := policies(before.GetRestApi(), after.GetRestApi(), at)
+	result, err := policies(before, after, at)
 	const advice = " `postern policy diff` shows an example."
 	switch {
 	case err != nil || result == nil:
 		return "", err
 	case result.NewlyAllowed != nil:
 		return "The new resource policy allows requests that the old one does not allow." + advice, nil
-	case result.NewlySilent != nil && combinesPolicies:
+	case result.NewlySilent != nil:
 		return "The new resource policy lacks a Deny, so an identity policy or an authorizer can now allow more requests." + advice, nil
-	case slices.Contains(result.Undecided, "newly_allowed"):
+	case result.MayGain():
 		return "The new resource policy may allow more than the old one: " + result.Reason + ".", nil
 	}
 	return "", nil

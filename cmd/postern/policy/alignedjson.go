@@ -1,0 +1,78 @@
+package policy
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"github.com/posternhq/postern/internal/file/document"
+)
+
+// alignedJSON writes each value on the line that it has in its file, so that a problem's line refers to that file.
+type alignedJSON struct {
+	out          []byte
+	line, column int
+}
+
+func (w *alignedJSON) write(text string) {
+	w.out = append(w.out, text...)
+	w.column += len(text)
+}
+
+func (w *alignedJSON) writeAt(at *document.Value, text string) {
+	for ; w.line < at.Line; w.line++ {
+		w.write("\n")
+		w.column = 1
+	}
+	// The value of an alias is from an earlier line, whose indentation must not be repeated.
+	if at.Line == w.line {
+		w.write(strings.Repeat(" ", max(at.Column-w.column, 0)))
+	}
+	w.write(text)
+}
+
+func (w *alignedJSON) writeString(at *document.Value, text string) {
+	// Encoding a string cannot fail.
+	quoted, _ := json.Marshal(text)
+	w.writeAt(at, string(quoted))
+}
+
+func isTemplateFunction(v *document.Value) bool {
+	return v.Tag != "" || len(v.Fields) == 1 && (v.Fields[0].Key == "Ref" || strings.HasPrefix(v.Fields[0].Key, "Fn::"))
+}
+
+func (w *alignedJSON) writeValue(v *document.Value) (err error) {
+	switch {
+	case isTemplateFunction(v):
+		return fmt.Errorf("line %d calls a function of a CloudFormation template: %s", v.Line, fromTemplate)
+	case v.Kind == document.Null:
+		w.writeAt(v, "null")
+	case v.Kind == document.List:
+		w.writeAt(v, "[")
+		for i, item := range v.Items {
+			w.separate(i)
+			err = cmp.Or(err, w.writeValue(item))
+		}
+		w.write("]")
+	case v.Kind == document.Map:
+		w.writeAt(v, "{")
+		for i, field := range v.Fields {
+			w.separate(i)
+			w.writeString(field.At, field.Key)
+			w.write(":")
+			err = cmp.Or(err, w.writeValue(field.Value))
+		}
+		w.write("}")
+	default:
+		// A policy compares all values as strings, and an account's ID must keep its leading zeros.
+		w.writeString(v, v.Text)
+	}
+	return err
+}
+
+func (w *alignedJSON) separate(index int) {
+	if index > 0 {
+		w.write(",")
+	}
+}

@@ -1,0 +1,46 @@
+package policy
+
+import (
+	"runtime"
+	"strings"
+	"testing"
+)
+
+const statement = `{Effect: Allow, Principal: "*", Action: "*", Resource: "*"}`
+
+func TestPlacesOfPolicies(t *testing.T) {
+	const endpoint = `{VpcEndpointId: a, ServiceName: a.execute-api, PolicyDocument: ` +
+		`'{"Statement":{"Effect":"Allow","Principal":"*","Action":"*","Resource":"*"}}'}`
+	for _, c := range []struct{ text, kind, problem string }{
+		{text: "x-amazon-apigateway-policy: {Statement: [" + statement + "]}", kind: "resource"},
+		{text: "openapi: 3.0.1\npaths: {/: {get: !Ref a}}\nx-amazon-apigateway-policy: {Statement: " + statement + "}", kind: "resource"},
+		{text: "resourcePolicy: [" + statement + "]", kind: "resource"},
+		{text: "provider: {endpointType: private, apiGateway: {resourcePolicy: [" + statement + "]}}", kind: "private"},
+		{text: "VpcEndpoints: [{ServiceName: a.s3}, " + endpoint + "]", kind: "endpoint"},
+		{text: endpoint, kind: "endpoint"},
+		{text: "VpcEndpoints: [" + endpoint + ", " + endpoint + "]", problem: "--vpc-endpoint-ids"},
+		{text: "swagger: '2.0'", problem: "has no x-amazon-apigateway-policy"},
+		{text: "resourcePolicy: ${file(policy.yml)}", problem: "serverless print"},
+		{text: `Statement: {Effect: Allow, Action: "*", Resource: "*"}`, problem: "--kind identity"},
+	} {
+		got := (&checkCmd{Kind: "auto"}).check("file", []byte(c.text))
+		if got.OK != (c.problem == "") || got.OK && got.Kind != c.kind || !got.OK && !strings.Contains(got.Findings[0].Message, c.problem) {
+			t.Errorf("got %+v, want %+v", got, c)
+		}
+	}
+}
+
+func TestMemoryFollowsFileSize(t *testing.T) {
+	for name, text := range map[string]string{
+		"indented anchor": "Statement:\n- &a\n" + strings.Repeat(" ", 1<<20) + statement + strings.Repeat("\n- *a\n- "+statement, 200),
+		"empty lines":     strings.Repeat("\n", 1<<20) + `{"Statement": 1}`,
+	} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		(&checkCmd{Kind: "auto"}).check("file", []byte(text))
+		runtime.ReadMemStats(&after)
+		if allocated := int(after.TotalAlloc - before.TotalAlloc); allocated > 50*len(text) {
+			t.Errorf("%s: %d bytes were allocated for a file of %d", name, allocated, len(text))
+		}
+	}
+}

@@ -1,0 +1,79 @@
+package diff
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/posternhq/postern/dataplane/policy"
+)
+
+// With an Attachment, a comparison leaves out the requests that no edge can receive. A proof relies on these rules, so unlike the
+// modes private and public, they must hold for every real request, however unusual.
+
+const (
+	invalidateCache = "execute-api:InvalidateCache"
+	domainNames     = "/domainnames"
+)
+
+var verbs = []string{"GET", "POST", "PUT", "DELETE", "PATCH", "HEAD", "OPTIONS"}
+
+func (g *given) hasOnlyRealCalls() bool { return g.attachment != nil && g.scope == apiCalls }
+
+// realResources returns the formats of the ARNs that an edge evaluates.
+func (g *given) realResources() (forms []string) {
+	const prefix = "arn:{n+}:execute-api:{n*}:{n+}:"
+	for _, verb := range verbs {
+		forms = append(forms, prefix+"{N+}/{N+}/"+verb+"/{t*}")
+	}
+	if g.attachment.Kind == policy.EndpointPolicy || g.mentionsDomains {
+		forms = append(forms, prefix+domainNames+"/{t+}")
+	}
+	return forms
+}
+
+// realCalls returns the constraints on the action and the condition keys.
+func (p *problem) realCalls() []*formula {
+	links := slices.Clone(p.edgeLinks)
+	isFree := func(key string) bool {
+		_, isUsed := p.byName[key]
+		_, isFixed := p.given.fixed(key)
+		return isUsed && !isFixed
+	}
+	require := func(isPresent bool, keys ...string) {
+		for _, key := range keys {
+			if isFree(key) {
+				links = append(links, &formula{kind: isDemand, is: demand{p.absent(key), !isPresent}})
+			}
+		}
+	}
+	require(true, currentTime, "aws:requestedregion", "aws:resourceaccount")
+	switch at := p.given.attachment; {
+	case at.Kind != policy.ResourcePolicy:
+		require(true, "aws:sourcevpc", "aws:sourcevpce", "aws:vpcsourceip")
+	case !at.MayBePrivate:
+		require(true, "aws:sourceip")
+		require(false, "aws:sourcevpc", "aws:sourcevpce", "aws:vpcsourceip", "aws:sourcevpcarn")
+	}
+	if key := "aws:securetransport"; isFree(key) {
+		links = append(links, holds(p.exists(key, p.globMeaning([][]item{exactly("true")}), false, false)))
+	}
+	if p.given.query.Action != "" {
+		return links
+	}
+	is := func(action string) *formula { return p.action(policy.ElementView{Values: []string{action}}) }
+	// For the invalidation of a cache, only a Deny of the API's policy counts, and only if the call itself is not denied.
+	invalidation := all(
+		truth(p.given.attachment.Kind != policy.EndpointPolicy),
+		is(invalidateCache),
+		some(p.old.denies(), p.new.denies()),
+		not(some(slices.Concat(p.old.denyOfCall, p.new.denyOfCall)...)),
+	)
+	return append(links, some(is(policy.DefaultAction), invalidation))
+}
+
+// coversCalls reports whether an Action or NotAction applies to execute-api:Invoke.
+func coversCalls(e policy.ElementView) bool {
+	return e.Negated != slices.ContainsFunc(e.Values, func(action string) bool {
+		return contains(newGlobs([][]item{wildcards(strings.ToLower(action))}), strings.ToLower(policy.DefaultAction))
+	})
+}
