@@ -15,6 +15,7 @@ const (
 	curlPauses     = "curl pauses for a second after a refused connection"
 	burstAtEnd     = "on a slow machine, the handshakes that waited for the fault's end delay each other"
 	clientPolls    = "the client's polling for each new name occupies a slow machine"
+	loadIsSpared   = "quotas spare the built-in load; TestCalibratePrograms checks the figures of a program"
 	lastByChance   = "chance decides which request is the last to be affected"
 )
 
@@ -29,6 +30,9 @@ var knownDifferences = map[row]string{
 	{"links clients edges loss 15%", "recovery: edges"}:         lastByChance,
 	{"process edges pause", "errors: edges"}:                    burstAtEnd,
 	{"process edges pause", "latency: edges max"}:               burstAtEnd,
+	{"calls apigateway throttle", "latency: writes p50"}:        "the lab gives the time of a response with a client error",
+	{"calls apigateway quotas", "errors: writes"}:               loadIsSpared,
+	{"calls apigateway quotas", "recovery: writes"}:             loadIsSpared,
 	{"dns ns1 lag 2s", "latency: edges p50"}:                    clientPolls,
 	{slowNetwork + ", process leader kill", "errors: writes"}:   "the lab also counts the writes that were in flight at the kill",
 
