@@ -116,7 +116,7 @@ func (c *diffCmd) attachment(g *cli.Globals, old, changed policyFile) *diff.Atta
 			cli.Fprintln(g.Stderr, "The API is taken to be public, and so open without a policy; to change that, use --kind.")
 		}
 	}
-	at := &diff.Attachment{Kind: kind, MayBePrivate: !isStated}
+	at := &diff.Attachment{Kind: kind}
 	for _, name := range c.Authorization {
 		at.Authorizations = append(at.Authorizations, policy.AuthOf(name))
 	}

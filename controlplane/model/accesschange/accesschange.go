@@ -54,7 +54,6 @@ func Of(r *cfnv1.ResourceChange, stack string) (result *diff.Result, note string
 		options.Attachment = &diff.Attachment{Kind: policy.EndpointPolicy}
 	case kind == api:
 		options.Attachment = diff.ToAPI(before.isPrivate() && after.isPrivate())
-		options.Attachment.MayBePrivate = before.isPrivate() || after.isPrivate()
 	}
 	if arn := strings.Split(stack, ":"); kind == api && len(arn) == 6 {
 		options.Under = "arn:" + arn[1] + ":execute-api:" + arn[3] + ":" + arn[4] + ":" + r.GetPhysicalResourceId() + "/"

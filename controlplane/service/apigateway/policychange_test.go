@@ -50,7 +50,7 @@ func TestPolicyChange(t *testing.T) {
 			` newly_denied="anonymous execute-api:Invoke ` + arn + ` aws:SourceVpce=vpce-1: old allow by statement 0 (Endpoint), new implicit-deny"` + "\n"},
 		{"in other words", strings.Replace(allow("vpce-2"), "StringEquals", "StringLike", 1), "prod", prefix + "equal\n"},
 		{"no policy: everyone may call", "", "prod", prefix + `different` +
-			` newly_allowed="anonymous execute-api:Invoke ` + arn + `: old implicit-deny, new allow by statement 0"` + "\n"},
+			` newly_allowed="anonymous execute-api:Invoke ` + arn + `: old implicit-deny, new no policy"` + "\n"},
 	} {
 		ops := ops("replace /policy " + step.policy)
 		if step.policy == "" {

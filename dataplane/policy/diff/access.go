@@ -9,8 +9,6 @@ import (
 // Attachment says where the compared policies apply.
 type Attachment struct {
 	Kind policy.Kind
-	// MayBePrivate adds the requests through VPC endpoints to those of a policy.ResourcePolicy.
-	MayBePrivate bool
 	// Authorizations lists the authorization types of the API's methods. An empty list stands for all types.
 	Authorizations []policy.Auth
 }

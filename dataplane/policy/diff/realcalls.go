@@ -47,10 +47,11 @@ func (p *problem) realCalls() []*formula {
 		}
 	}
 	require(true, currentTime, "aws:requestedregion", "aws:resourceaccount")
-	switch at := p.given.attachment; {
-	case at.Kind != policy.ResourcePolicy:
+	switch {
+	case p.given.attachment.Kind != policy.ResourcePolicy:
 		require(true, "aws:sourcevpc", "aws:sourcevpce", "aws:vpcsourceip")
-	case !at.MayBePrivate:
+	case p.old.isAbsent || p.new.isAbsent:
+		// Only this comparison relies on the API being public. Any other also holds if the API is private.
 		require(true, "aws:sourceip")
 		require(false, "aws:sourcevpc", "aws:sourcevpce", "aws:vpcsourceip", "aws:sourcevpcarn")
 	}
