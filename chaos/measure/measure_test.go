@@ -197,6 +197,7 @@ func TestRecoveryAmongSeveralFaults(t *testing.T) {
 		"requests that still hang":       {step(2, 15), stalled(2500, 9000), "7.01s"},
 		"a slow background":              {slowing, slowed(2000, 15_000, 1500), "see the later faults"},
 		"a slowdown with errors":         {slowing, failing(2000, 3500), "1.56s"},
+		"a slowdown with brief errors":   {slowing, failing(2000, 2300), "360ms"},
 		"a slowdown that stops requests": {slowing, stalled(2000, 5000), "3.01s"},
 	} {
 		effects := record(c.respond).Summary([]Step{c.first, step(8, 12)}).Effects

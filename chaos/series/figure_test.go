@@ -111,3 +111,32 @@ method:
 		t.Errorf("got %+v, want a failed run with %+v", run, want)
 	}
 }
+
+func TestUnitsOfProbes(t *testing.T) {
+	for provider, want := range map[string]Figure{
+		"errors: edges":        {Unit: Percent, Resolution: 1},
+		"latency: edges p50":   {Unit: Milliseconds, Resolution: 5},
+		"staleness: edges max": {Unit: Milliseconds, Resolution: 100},
+	} {
+		e, problems := experiment.Parse([]byte("title: t\nmethod: [{type: probe, name: p, provider: {type: postern, " + provider + "}}]"))
+		if len(problems) > 0 {
+			t.Fatal(problems)
+		}
+		journal, err := runner.Execute(t.Context(), runner.Config{Experiment: e})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := figureOf(verdict.Probe{Run: journal.Run[0]}); got.Unit != want.Unit || got.Resolution != want.Resolution {
+			t.Errorf("%s: got %+v, want %+v", provider, got, want)
+		}
+	}
+}
+
+func TestWritesThatNeverResumedAreALowerBound(t *testing.T) {
+	for _, isUnfinished := range []bool{false, true} {
+		stops := leadership.Summary{Writes: 1, Stops: []leadership.Stop{{}, {Unfinished: isUnfinished}}}
+		if got := readingsOf(nil, measure.Summary{Leadership: stops}); len(got) != 1 || got[0].IsLowerBound != isUnfinished {
+			t.Errorf("got %+v, want a lower bound: %v", got, isUnfinished)
+		}
+	}
+}

@@ -243,3 +243,41 @@ func TestProgramsFiguresComeFirst(t *testing.T) {
 		t.Errorf("with unclear failures, got %q, want no pass", got.Sentence)
 	}
 }
+
+func TestChangeNeedsTheWholeInterval(t *testing.T) {
+	for want, rows := range map[Change][][]float64{
+		Worse:      {{150, 150, 150, 150, 150}},
+		Better:     {{50, 50, 50, 50, 50}},
+		Same:       {{105, 105, 105, 105, 105}, {95, 95, 95, 95, 95}},
+		CannotTell: {{95, 95, 150, 150, 150}, {50, 50, 50, 105, 105}, {100, 100, 100, 150, 150}, {50, 50, 100, 100, 100}, {150, 150}},
+	} {
+		for _, values := range rows {
+			var after []Reading
+			for _, value := range values {
+				after = append(after, probe.at(value))
+			}
+			if got := differenceOf(probe, "", slices.Repeat([]Reading{probe.at(100)}, 5), after).Change; got != want {
+				t.Errorf("from 100 to %v: got %q, want %q", values, got, want)
+			}
+		}
+	}
+}
+
+// A lower bound can prove that a recovery is worse, but not that it is better. A failed request has no latency to compare.
+func TestTablesOfLowerBounds(t *testing.T) {
+	recovery := Figure{Name: "recovery", Unit: Milliseconds, Resolution: 100}
+	baseline := runsOf(probe.over(900), latency.at(20), recovery.at(500))
+	s := runsOf(probe.over(200), latency.over(5000), recovery.over(800)).SummarizeAgainst(baseline, "probe", nil)
+	want := [][]string{{"probe", ">200ms"}, {"latency", "failed"}, {"recovery", ">800ms"}}
+	if got := s.Table()[2:]; !slices.EqualFunc(got, want, slices.Equal) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	var got [][]string
+	for _, row := range s.DifferenceTable()[1:] {
+		got = append(got, slices.Delete(row, 3, 4))
+	}
+	want = [][]string{{"probe", ">900ms", ">200ms", "cannot tell"}, {"recovery", "500ms", ">800ms", "worse"}}
+	if !slices.EqualFunc(got, want, slices.Equal) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

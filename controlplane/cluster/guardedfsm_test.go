@@ -42,6 +42,9 @@ func TestChangedEntryStops(t *testing.T) {
 	if err := <-fail; !errors.Is(err, ErrDamaged) {
 		t.Errorf("error %v", err)
 	}
+	if results := f.Apply(&raft.Log{Index: 3, Data: data, Extensions: sealed}); results != nil || f.last.Load().index != 1 {
+		t.Error("an entry was applied after the gap")
+	}
 }
 
 // This version cannot verify the seal of a newer version, so it checks the whole entry instead.
