@@ -145,7 +145,6 @@ func TestEveryPage(t *testing.T) {
 	b.as(1400, "light")
 	b.goTo("/console/stacks/consumer")
 	b.until("CREATE_COMPLETE")
-	b.shoot("header", "console-stack.png")
 	b.click("#resources a", "e.innerText === words", consumer["EndpointId"])
 	b.until("Created by the stack consumer")
 	b.until("TCP 443")
