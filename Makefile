@@ -104,13 +104,15 @@ SELECTED = $(filter-out $(EXCEPT),$(SLOW))
 # $(call run-slow,JOBS,PACKAGES) tests the packages, if there are any. -count=1 keeps go test from reusing a result,
 # because it does not know that a suite depends on the binary.
 run-slow = $(if $(2),POSTERN_TEST_BINARY="$(CURDIR)/bin/test/postern" $(GO) test $(FAST_TOOLS) -p $(1) -count=1 -vet=off \
-	-timeout 30m -exec "'$(CURDIR)/bin/test/slowonly' '$(CURDIR)/test'" $(TESTFLAGS) $(2))
+	-timeout 30m -exec "'$(CURDIR)/bin/test/slowonly' '$(CURDIR)/test'" $(TESTFLAGS) $(2),true)
 
 .PHONY: test-slow
 test-slow: ## Tests: the tests that `make test` leaves out; SLOW=./test/procs runs one package
 	$(GO) build $(FAST_TOOLS) -ldflags='-s -w' -o bin/test/ ./cmd/postern ./test/slowonly
-	@$(call run-slow,1,$(filter $(ALONE),$(SELECTED)))
-	@$(call run-slow,3,$(filter-out $(ALONE),$(SELECTED)))
+	@failed=0; \
+	$(call run-slow,1,$(filter $(ALONE),$(SELECTED))) || failed=1; \
+	$(call run-slow,3,$(filter-out $(ALONE),$(SELECTED))) || failed=1; \
+	exit $$failed
 
 .PHONY: test-all
 test-all: test test-slow ## Tests: every test
@@ -133,7 +135,7 @@ race: ## Tests: the quick tests of concurrent packages, under the race detector
 
 .PHONY: screenshots
 screenshots: ## Releases: the pictures in README and the manual, taken while tests use the console; needs Chromium
-	$(GO) test -count=1 -run 'TestPrivateFlow|TestNetworkMap|TestEveryPage|TestOverview|TestClusterPicture' ./test/console -screenshots $(CURDIR)/docs
+	$(GO) test -count=1 -run 'TestPrivateFlow|TestNetworkMap|TestOverview|TestClusterPicture' ./test/console -screenshots $(CURDIR)/docs
 
 .PHONY: chart
 chart: ## Releases: the staleness chart in README, measured on a real cluster; needs the AWS CLI
