@@ -118,6 +118,7 @@ func (s *Server) buildHTTPServer() error {
 		Logger:           s.cfg.Logger.With("node", s.cfg.ID),
 	}
 	s.callFaults.View = s.node.StaleView
+	s.callFaults.Started = time.Now()
 	s.callFaults.Hit = s.cfg.Faults.HitOutage
 	cfg := awshttp.Config{
 		CallFaults:       &s.callFaults,

@@ -11,6 +11,7 @@ import (
 	"github.com/posternhq/postern/chaos/usertraffic"
 	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/evidence"
+	"github.com/posternhq/postern/internal/fault"
 )
 
 // Program describes the experiment's client. That program reports every request itself, so none of them can be unseen.
@@ -49,7 +50,11 @@ func (p *Program) judge(e *experiment.Experiment, j *runner.Journal) (judged tra
 
 // addEvidence says where the edges contradict the program's results. A question makes no claim that could be doubted.
 func (p *Program) addEvidence(result *evidence.Result, e *experiment.Experiment, j *runner.Journal, reported *usertraffic.Coverage) {
-	if p.AtEdges.Requests == 0 {
+	isOfAWSCalls := func(f faultStep) bool {
+		provider := f.step.PosternProvider()
+		return provider != nil && provider.Fault.Kind == fault.Calls
+	}
+	if p.AtEdges.Requests == 0 && !slices.ContainsFunc(faultsOf(j), isOfAWSCalls) {
 		result.Exclude("No request of your program reached an API at an edge.")
 	}
 	if p.AtEdges.Errors > 0 && reported.Errors == 0 {

@@ -34,6 +34,8 @@ type Injector struct {
 	View func() *state.View
 	// Hit counts a call that the fault with this text has tested.
 	Hit func(fault string)
+	// Started is when the node began to count.
+	Started time.Time
 
 	mu     sync.Mutex
 	active map[identity]*activeFault
@@ -47,6 +49,7 @@ type identity struct {
 
 type activeFault struct {
 	fault.Fault
+	beganAt time.Time
 	// met counts the calls that the fault has selected.
 	met    int64
 	quotas buckets
@@ -79,7 +82,7 @@ func (in *Injector) current() (faults []*activeFault) {
 		if f == nil && isCallFault(r) {
 			// A later release may have stored a fault that this node cannot apply.
 			if parsed, err := fault.Parse(r.GetOutage().GetOutage().GetFault()); err == nil {
-				f = &activeFault{Fault: parsed, quotas: buckets{}, affected: map[string]uint64{}}
+				f = &activeFault{Fault: parsed, beganAt: time.Unix(0, key.beganAt), quotas: buckets{}, affected: map[string]uint64{}}
 			}
 		}
 		if f != nil {
@@ -134,16 +137,17 @@ func (f *activeFault) count(c Call) {
 }
 
 // Affected returns how many calls of each operation the fault with an ID has delayed or refused at this node.
-func (in *Injector) Affected(id string) map[string]uint64 {
+// isIncomplete is true if the node has started after the fault, and so may have forgotten calls.
+func (in *Injector) Affected(id string) (counts map[string]uint64, isIncomplete bool) {
 	if in == nil {
-		return nil
+		return nil, false
 	}
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	for _, f := range in.current() {
 		if f.OutageID() == id {
-			return maps.Clone(f.affected)
+			return maps.Clone(f.affected), in.Started.After(f.beganAt)
 		}
 	}
-	return nil
+	return nil, false
 }

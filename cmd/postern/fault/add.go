@@ -60,7 +60,7 @@ response, and Postern's processes keep running.
                       slow TIME [JITTER] [PERCENT] [first N]
 
 WHAT selects calls of the AWS API: all, a service such as ec2, or an operation such as apigateway:DeleteRestApi. With quotas,
-API Gateway's published rates apply.
+API Gateway's published rates apply. Each node counts first N by itself, and postern's own commands are spared.
 For dns, NAME is a name server (ns1 to ns4), a DNS name, a wildcard such as *.example.com, a name at one name server such as
 api.example.com@ns3, or all. While the fault is active, name servers do not answer (down), answer SERVFAIL, or answer
 late (slow). Changes committed during the fault arrive late (lag), never (lost) or out of order (reorder), even
@@ -87,7 +87,8 @@ clients, which means everything outside the cluster. Roles are resolved when the
 own processes: to lose your resources in a zone, use zone.
 
 The loop fault kills the process every TIME, and the memory fault kills it whenever it uses more than SIZE; the
-process restarts each time. With first N, only the first N requests of each edge fail, which tests whether your client
+process restarts each time. Late snapshots arrive after TIME, plus or minus up to JITTER.
+With first N, only the first N requests of each edge fail, which tests whether your client
 retries. The rate of a link is in bytes per second. TCP hides some effects: lost packets arrive late, nothing arrives
 twice or out of order, and corruption breaks the TLS connection. With reset, that percentage of the messages resets its
 TCP connection instead of arriving, but new connections are accepted.

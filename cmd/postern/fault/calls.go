@@ -55,7 +55,9 @@ func describeCalls(f fault.Fault, counts *adminv1.ListDnsFaultsResponse) string 
 		text = fmt.Sprintf("%s: %s %s (%s)", f, verb, cli.Counted(total, "call"), strings.Join(operations, ", "))
 	}
 	if counts.GetIncomplete() {
-		text += " at the nodes that responded"
+		text += "; the count may be too low, because a node has restarted or does not respond"
+	} else if total == 0 {
+		text += "; the fault spares postern's own commands, stacks, and operations that no server implements"
 	}
 	return text
 }

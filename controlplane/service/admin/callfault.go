@@ -11,12 +11,14 @@ import (
 // addAffectedCalls adds the counts of this node to a response, and those of the others unless the request is local.
 func (a *server) addAffectedCalls(ctx context.Context, req *adminv1.ListDnsFaultsRequest, response *adminv1.ListDnsFaultsResponse) {
 	response.AffectedCalls = map[string]uint64{}
-	maps.Copy(response.GetAffectedCalls(), a.cfg.CallFaults.Affected(req.GetCallsOf()))
+	own, isIncomplete := a.cfg.CallFaults.Affected(req.GetCallsOf())
+	maps.Copy(response.GetAffectedCalls(), own)
+	response.Incomplete = isIncomplete
 	if req.GetLocal() {
 		return
 	}
 	for _, other := range a.listFaultsAtOtherNodes(ctx, req.GetCallsOf()) {
-		response.Incomplete = response.GetIncomplete() || other == nil
+		response.Incomplete = response.GetIncomplete() || other == nil || other.GetIncomplete()
 		for operation, count := range other.GetAffectedCalls() {
 			response.AffectedCalls[operation] += count
 		}
