@@ -29,7 +29,7 @@ func findInContainer(root *document.Value) (policyText, error) {
 		attachment
 	}{
 		{root.Get("policy"), attachmentToAPI(root)},
-		{root.Get("x-amazon-apigateway-policy"), attachment{}},
+		{root.Get("x-amazon-apigateway-policy"), attachmentToDefinition(root)},
 		{root.Get("PolicyDocument"), attachment{kind: "identity", isOfRole: root.Get("RoleName") != nil}},
 		{root.Get("PolicyVersion").Get("Document"), attachment{kind: "identity"}},
 	} {
@@ -43,7 +43,7 @@ func findInContainer(root *document.Value) (policyText, error) {
 		return policyText{attachment: attachmentToAPI(root)}, errNoPolicy
 	case root.Get("openapi") != nil || root.Get("swagger") != nil:
 		// This is not errNoPolicy, because the API may get its policy from elsewhere.
-		return policyText{}, errors.New("this OpenAPI definition has no x-amazon-apigateway-policy at its top level")
+		return policyText{}, errors.New("this OpenAPI definition has no x-amazon-apigateway-policy at its top level; an empty file means no policy")
 	case root.Get("service") != nil && root.Get("provider") != nil:
 		return policyText{}, errors.New("this Serverless configuration has no provider.apiGateway.resourcePolicy")
 	}
@@ -66,6 +66,20 @@ func attachmentToAPI(api *document.Value) (a attachment) {
 		a.kind = kindOfAPI(types.Items[0])
 	}
 	return a
+}
+
+// attachmentToDefinition relies on only a private API having VPC endpoints.
+func attachmentToDefinition(root *document.Value) attachment {
+	places := []*document.Value{root}
+	if servers := root.Get("servers"); servers != nil {
+		places = append(places, servers.Items...)
+	}
+	for _, place := range places {
+		if ids := place.Get("x-amazon-apigateway-endpoint-configuration").Get("vpcEndpointIds"); ids != nil && len(ids.Items) > 0 {
+			return attachment{kind: "private"}
+		}
+	}
+	return attachment{}
 }
 
 // findInEndpoints returns the policy of the only endpoint, or of the only one for execute-api.

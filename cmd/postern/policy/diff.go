@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/dataplane/policy"
@@ -35,7 +36,8 @@ Examples:
   postern policy diff old.json new.json
   postern policy diff --exit-code --anonymous --under arn:aws:execute-api:us-west-2:123456789012:abcde12345/prod/ old.json new.json
 
-The exit code is 0 for every result. With --exit-code, it is 1 unless the policies are equal.
+The exit code is 0 for every result. With --exit-code, it is 1 unless the policies are equal. Unless
+--kind or a file says that the API is private, requests from the internet count too.
 
 With --live, the command counts the real requests that would be newly allowed or denied. An edge records the last 32
 allowed and 32 denied requests of each stage.`
@@ -74,8 +76,8 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 	}
 	namesResource := options.Under != "" || options.Given != nil && options.Given.Resource != ""
 	if api := diff.DeployedAPI(oldFile.owned(), newFile.owned()); api != "" && !namesResource && options.Attachment.Kind != policy.EndpointPolicy {
-		cli.Fprintf(g.Stderr, "Only requests to %s are compared, because one policy is deployed there; "+
-			"for another API, use --under.\n", api)
+		cli.Fprintf(g.Stderr, "Only requests to %s are compared, because one policy seems to be deployed there; "+
+			"if it was copied from another API, name yours with --under.\n", api)
 		options.Under = api
 	}
 	result, err := diff.Compare(old, changed, options)
@@ -87,17 +89,33 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 	} else {
 		cli.Fprintf(g.Stdout, "%s", cli.Lines(result.String()))
 	}
-	isOnlyOfDeny := result.Verdict == diff.Different && result.NewlyAllowed == nil && result.NewlyDenied == nil
-	if isOnlyOfDeny && len(c.Authorization) == 0 && c.of(cmp.Or(old, changed)) != policy.IdentityPolicy {
-		cli.Fprintln(g.Stderr, "If no method has AWS_IAM or a Lambda authorizer, add --authorization NONE.")
-	}
 	switch {
 	case !c.ExitCode:
 		return nil
 	case result.Verdict != diff.Equal:
+		if doc := cmp.Or(old, changed); c.of(doc) != policy.IdentityPolicy && !doc.IsTrust() {
+			adviseOnScope(g, options)
+		}
 		return cli.ExitCouldNot
 	}
 	return found.exit()
+}
+
+// adviseOnScope names the flags that would leave out requests which the user's API never receives.
+func adviseOnScope(g *cli.Globals, o diff.Options) {
+	var flags []string
+	if len(o.Attachment.Authorizations) == 0 {
+		flags = append(flags, "--authorization NONE")
+	}
+	if o.Attachment.Kind == policy.ResourcePolicy {
+		flags = append(flags, "--kind private")
+	}
+	if o.Under == "" {
+		flags = append(flags, "--under ARN")
+	}
+	if len(flags) > 0 && o.Attachment.Kind != policy.EndpointPolicy {
+		cli.Fprintf(g.Stderr, "If no example can occur at your API, describe that API with flags such as %s.\n", strings.Join(flags, ", "))
+	}
 }
 
 // attachment returns where the policies apply. It guesses that an API is private only if a missing policy needs a meaning,

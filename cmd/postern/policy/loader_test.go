@@ -14,6 +14,8 @@ func TestPlacesOfPolicies(t *testing.T) {
 	for _, c := range []struct{ text, kind, problem string }{
 		{text: "x-amazon-apigateway-policy: {Statement: [" + statement + "]}", kind: "resource"},
 		{text: "openapi: 3.0.1\npaths: {/: {get: !Ref a}}\nx-amazon-apigateway-policy: {Statement: " + statement + "}", kind: "resource"},
+		{text: "x-amazon-apigateway-endpoint-configuration: {vpcEndpointIds: [a]}\n" +
+			"x-amazon-apigateway-policy: {Statement: " + statement + "}", kind: "private"},
 		{text: "resourcePolicy: [" + statement + "]", kind: "resource"},
 		{text: "provider: {endpointType: private, apiGateway: {resourcePolicy: [" + statement + "]}}", kind: "private"},
 		{text: "VpcEndpoints: [{ServiceName: a.s3}, " + endpoint + "]", kind: "endpoint"},

@@ -49,10 +49,10 @@ func Of(r *cfnv1.ResourceChange, stack string) (result *diff.Result, note string
 		return nil, note
 	}
 	var options diff.Options
-	switch {
-	case kind == "AWS::EC2::VPCEndpoint":
+	switch kind {
+	case "AWS::EC2::VPCEndpoint":
 		options.Attachment = &diff.Attachment{Kind: policy.EndpointPolicy}
-	case kind == api:
+	case api:
 		options.Attachment = diff.ToAPI(before.isPrivate() && after.isPrivate())
 	}
 	if arn := strings.Split(stack, ":"); kind == api && len(arn) == 6 {

@@ -52,7 +52,9 @@ func Compare(old, new *policy.Document, o Options) (Result, error) {
 	}
 	if o.Attachment.appliesTo(g, old == nil || new == nil) {
 		g.attachment = o.Attachment
-		g.mentionsDomains = strings.Contains(o.Under+string(text(old))+string(text(new)), domainNames)
+	}
+	if o.Attachment != nil {
+		g.realResources = realResources(o.Attachment.Kind, o.Under+string(text(old))+string(text(new)))
 	}
 	o.Budget = cmp.Or(o.Budget, DefaultBudget)
 	if text(old) != nil && bytes.Equal(text(old), text(new)) {

@@ -21,8 +21,8 @@ type given struct {
 	scope    scope
 	// attachment is nil unless the comparison is about access under a resource policy or an endpoint policy.
 	attachment *Attachment
-	// mentionsDomains is true if the policy may be that of a private domain name.
-	mentionsDomains bool
+	// realResources holds the formats of the ARNs that real callers of APIs use. It is nil without Options.Attachment.
+	realResources []string
 	// kind and caller describe the principal of Options.Given, if it has one: its index in callerKinds and
 	// its encoded form.
 	kind   int
@@ -180,7 +180,7 @@ func (g *given) actions() *dimension {
 		stated = &base{languages: []language{g.shape("sts:{a+}")}, first: []string{"sts:assumerole"}}
 	}
 	edge := exact(invoke)
-	if g.hasOnlyRealCalls() {
+	if g.realResources != nil {
 		edge.languages = []language{g.shape(invoke, strings.ToLower(invalidateCache))}
 	}
 	return one("action", &space{edge: edge, stated: stated})
@@ -227,7 +227,7 @@ func (g *given) resources() *dimension {
 		stated: &base{languages: []language{g.shape(apiARN)}},
 	}
 	if g.hasOnlyRealCalls() {
-		s.stated.languages = []language{g.shape(g.realResources()...)}
+		s.stated.languages = []language{g.shape(g.realResources...)}
 	}
 	if g.scope == allServices {
 		// Actions such as ec2:DescribeVpcs have the resource "*", which only the pattern "*" matches.

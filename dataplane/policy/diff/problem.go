@@ -103,6 +103,8 @@ func newProblem(old, new *policy.Document, g *given, variables map[string]*strin
 	}
 	if g.hasOnlyRealCalls() {
 		p.links = append(p.links, p.realCalls()...)
+	} else if g.realResources != nil && g.query.Resource == "" {
+		p.links = append(p.links, p.realCallsOfIdentity())
 	}
 	return p
 }

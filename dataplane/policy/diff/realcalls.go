@@ -12,6 +12,7 @@ import (
 
 const (
 	invalidateCache = "execute-api:InvalidateCache"
+	webSocketRoute  = "$connect"
 	domainNames     = "/domainnames"
 )
 
@@ -19,16 +20,30 @@ var verbs = []string{"GET", "POST", "PUT", "DELETE", "PATCH", "HEAD", "OPTIONS"}
 
 func (g *given) hasOnlyRealCalls() bool { return g.attachment != nil && g.scope == apiCalls }
 
-// realResources returns the formats of the ARNs that an edge evaluates.
-func (g *given) realResources() (forms []string) {
+// realResources returns the formats of the ARNs that an edge evaluates, and of the others that the policies mention.
+func realResources(kind policy.Kind, mentioned string) (forms []string) {
 	const prefix = "arn:{n+}:execute-api:{n*}:{n+}:"
 	for _, verb := range verbs {
 		forms = append(forms, prefix+"{N+}/{N+}/"+verb+"/{t*}")
 	}
-	if g.attachment.Kind == policy.EndpointPolicy || g.mentionsDomains {
+	if kind == policy.EndpointPolicy || strings.Contains(mentioned, domainNames) {
 		forms = append(forms, prefix+domainNames+"/{t+}")
 	}
+	if strings.Contains(mentioned, webSocketRoute) {
+		forms = append(forms, prefix+"{N+}/{N+}/"+webSocketRoute)
+	}
 	return forms
+}
+
+// realCallsOfIdentity returns the constraint on the requests to execute-api, for a policy that may also name other services.
+func (p *problem) realCallsOfIdentity() *formula {
+	forms := meaning{name: "real resources", language: func() language { return p.given.shape(p.given.realResources...) }}
+	hasRealAction := p.isAction(policy.DefaultAction, invalidateCache, "execute-api:ManageConnections")
+	return some(not(p.isAction(apiService+":*")), all(hasRealAction, p.text(dimResource, forms)))
+}
+
+func (p *problem) isAction(patterns ...string) *formula {
+	return p.action(policy.ElementView{Values: patterns})
 }
 
 // realCalls returns the constraints on the action and the condition keys.
@@ -46,7 +61,7 @@ func (p *problem) realCalls() []*formula {
 			}
 		}
 	}
-	require(true, currentTime, "aws:requestedregion", "aws:resourceaccount")
+	require(true, currentTime, "aws:securetransport", "aws:requestedregion", "aws:resourceaccount")
 	switch {
 	case p.given.attachment.Kind != policy.ResourcePolicy:
 		require(true, "aws:sourcevpc", "aws:sourcevpce", "aws:vpcsourceip")
@@ -55,21 +70,23 @@ func (p *problem) realCalls() []*formula {
 		require(true, "aws:sourceip")
 		require(false, "aws:sourcevpc", "aws:sourcevpce", "aws:vpcsourceip", "aws:sourcevpcarn")
 	}
-	if key := "aws:securetransport"; isFree(key) {
-		links = append(links, holds(p.exists(key, p.globMeaning([][]item{exactly("true")}), false, false)))
+	for _, value := range [][2]string{{"aws:securetransport", "true"}, {"aws:sourcevpc", "?*"}, {"aws:sourcevpce", "?*"}} {
+		if key, pattern := value[0], value[1]; isFree(key) {
+			matches := p.exists(key, p.globMeaning([][]item{wildcards(pattern)}), false, false)
+			links = append(links, some(holds(p.absent(key)), holds(matches)))
+		}
 	}
 	if p.given.query.Action != "" {
 		return links
 	}
-	is := func(action string) *formula { return p.action(policy.ElementView{Values: []string{action}}) }
 	// For the invalidation of a cache, only a Deny of the API's policy counts, and only if the call itself is not denied.
 	invalidation := all(
 		truth(p.given.attachment.Kind != policy.EndpointPolicy),
-		is(invalidateCache),
+		p.isAction(invalidateCache),
 		some(p.old.denies(), p.new.denies()),
 		not(some(slices.Concat(p.old.denyOfCall, p.new.denyOfCall)...)),
 	)
-	return append(links, some(is(policy.DefaultAction), invalidation))
+	return append(links, some(p.isAction(policy.DefaultAction), invalidation))
 }
 
 // coversCalls reports whether an Action or NotAction applies to execute-api:Invoke.
