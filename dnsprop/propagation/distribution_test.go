@@ -3,12 +3,14 @@ package propagation
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
-	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
+
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
 func TestQuantiles(t *testing.T) {
@@ -116,13 +118,14 @@ func TestResolveLimits(t *testing.T) {
 		"kind": d("normal", 0, 1), "no values": d("fixed", 0), "too many": d("fixed", 0, 1, 2), "one bound": d("uniform", 0, 1),
 		"falling": d("uniform", 0, 2, 1), "negative": d("fixed", 0, -1), "one quantile": d("empirical", 0, 1), "long": d("fixed", 0, int64(maxDelay)+1),
 		"sigma": d("lognormal", -1, 1), "tail": d("lognormal", 3, int64(maxDelay)), "many quantiles": d("empirical", 0, make([]int64, Steps+2)...),
+		"negative loss": {Lost: -0.1}, "long lag": {Lag: int64(maxDelay) + 1},
 		"lost": {Lost: 1}, "lag": {Lag: -1}, "ttl": {PositiveTtl: -1}, "negative ttl": {NegativeTtl: 1 << 40},
 	} {
 		if _, err := ResolveProfile("office", bad); err == nil {
 			t.Errorf("%s: accepted", name)
 		}
 	}
-	for _, name := range []string{"", "aws", "Office", "a b"} {
+	for _, name := range []string{"", "aws", "Office", "a b", "büro", strings.Repeat("a", 64)} {
 		if _, err := ResolveProfile(name, &statev1.DnsProfile{}); err == nil {
 			t.Errorf("name %q: accepted", name)
 		}

@@ -5,8 +5,9 @@ import (
 	"testing"
 	"time"
 
-	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 	"pgregory.net/rapid"
+
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
 func befallen(name string, faults ...*statev1.DnsFault) *statev1.DnsChange {
@@ -110,6 +111,10 @@ func TestCheckFault(t *testing.T) {
 	}{
 		{&statev1.DnsFault{Kind: FaultDown}, ""},
 		{&statev1.DnsFault{Kind: FaultLag, Lag: 1, Zone: "a.example.", Place: "ns4"}, ""},
+		{&statev1.DnsFault{Kind: "dns-slow-30%", Lag: 1}, ""},
+		{&statev1.DnsFault{Kind: FaultDown, Name: "é."}, "lower-case"},
+		{&statev1.DnsFault{Kind: FaultDown, Place: "ns10"}, "ns1 to ns4"},
+		{&statev1.DnsFault{Kind: FaultDown, Place: "az1"}, "ns1 to ns4"},
 		{&statev1.DnsFault{Kind: "dns-idle"}, "must be one of dns-lost, "},
 		{&statev1.DnsFault{Kind: FaultDown, Name: "a.", Zone: "b."}, "not both"},
 		{&statev1.DnsFault{Kind: FaultDown, Lag: 1}, "dns-down takes no lag"},
@@ -207,6 +212,30 @@ func TestLateInterfaces(t *testing.T) {
 	for _, bad := range []*statev1.DnsFault{{Kind: FaultENILate}, {Kind: FaultENILate, Lag: 1, Place: "US WEST"}, {Kind: FaultENILate, Lag: -1}} {
 		if CheckFault(bad) == nil {
 			t.Errorf("%v was accepted", bad)
+		}
+	}
+}
+
+// A fault acts either on queries or on changes.
+func TestKindsOfFaults(t *testing.T) {
+	type effect struct {
+		shareOfQueries           float64
+		degrades, affectsChanges bool
+	}
+	for kind, want := range map[string]effect{
+		FaultDown:      {shareOfQueries: 1},
+		FaultSlow:      {shareOfQueries: 1, degrades: true},
+		"dns-down-25%": {shareOfQueries: 0.25, degrades: true},
+		FaultLost:      {affectsChanges: true},
+		FaultLag:       {affectsChanges: true},
+		FaultReorder:   {affectsChanges: true},
+
+		"": {}, "-25%": {}, "dns-down-25": {}, "dns-down25%": {}, "dns-down--5%": {}, "dns-down-200%": {},
+	} {
+		f := &statev1.DnsFault{Kind: kind}
+		_, share := QueryEffect(f)
+		if got := (effect{share, IsDegradation(f), len(ApplyFaults(befallen("a."), []*statev1.DnsFault{f})) > 0}); got != want {
+			t.Errorf("%q: got %+v, want %+v", kind, got, want)
 		}
 	}
 }

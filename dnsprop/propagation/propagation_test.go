@@ -6,8 +6,9 @@ import (
 	"testing"
 	"time"
 
-	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 	"pgregory.net/rapid"
+
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
 func mustLookup(t *testing.T, name string) Profile {
@@ -283,5 +284,19 @@ func TestDelayAllocatesNothing(t *testing.T) {
 	p := mustLookup(t, "aws")
 	if n := testing.AllocsPerRun(100, func() { p.Delay(1, "CABCDEFGHIJKLMNOPQRST", 0, 1) }); n != 0 {
 		t.Errorf("%v allocations", n)
+	}
+}
+
+func TestClockBeforeItsRecord(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	c := Clock{DNSTime: now, WallTime: now, Speed: 1}
+	if got := c.WithSpeed(now.Add(-time.Hour), 1).Now(now); !got.Equal(now) {
+		t.Errorf("a leader whose clock is behind has moved the DNS time by %v", got.Sub(now))
+	}
+	if got := c.WallTTLSeconds(-time.Minute); got != 0 {
+		t.Errorf("an expired answer has the TTL %d", got)
+	}
+	if _, isReached := c.WithSpeed(now, 0).WallTimeOf(now.Add(-time.Minute)); !isReached {
+		t.Error("a frozen clock has not reached its past")
 	}
 }

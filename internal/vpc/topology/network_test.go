@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
@@ -103,6 +105,7 @@ func TestRoutes(t *testing.T) {
 		"no route back":             gets(KindBack, withoutRoute("b")),
 		"a blackhole":               gets(KindRoute, blackhole),
 		"a longer prefix wins":      gets(KindRoute, elsewhere("10.2.1.0/24")),
+		"also inside a VPC":         gets(KindRoute, inOneVPC, elsewhere("10.1.2.0/24")),
 		"a shorter prefix loses":    works(elsewhere(everywhere)),
 		"a range wins over a list":  works(elsewhere("pl-private")),
 		"a prefix list":             works(withoutRoute("a"), withRoute("a", "pl-private", &ec2v1.Route{VpcPeeringConnectionId: new("pcx-1")})),
@@ -132,6 +135,7 @@ func TestCausesOfLostPackets(t *testing.T) {
 		gets("connection is rejected", blackhole, func(s *scene) { s.a.Peerings["pcx-1"].Status = "rejected" }),
 		gets("connection does not exist", blackhole, func(s *scene) { s.a.Peerings = nil }),
 		gets("gateway does not exist", overGateway, blackhole, func(s *scene) { s.hub = nil }),
+		gets("has no route to 10.2.1.9", withoutRoute("a")),
 		gets("stays in a", withRoute("a", "10.2.0.0/16", &ec2v1.Route{GatewayId: new(local)})),
 		gets("not associated", overGateway, func(s *scene) { s.hub.Attachments["a"].Table = "" }),
 		gets("is a blackhole", overGateway, hubRoute("10.2.0.0/16", &edgev1.TransitRoute{})),
@@ -242,5 +246,55 @@ func TestIsVPCLink(t *testing.T) {
 		"a client":  gets("false", inOneVPC),
 		"version 1": gets("true", func(s *scene) { s.client = s.server }),
 		"version 2": gets("true", inOneVPC, func(s *scene) { s.a.Interfaces["10.1.1.9"].Kind = VPCLink }),
+	})
+}
+
+// overPeeredGateways routes through a second gateway, to which b is attached too.
+func overPeeredGateways(s *scene) {
+	overGateway(s)
+	far := proto.CloneOf(s.hub)
+	far.Id = "tgw-2"
+	s.b.Gateways = []string{"tgw-2"}
+	wayOut(s.b).TransitGatewayId = &far.Id
+	s.hub.Peers = map[string]*edgev1.TransitAttachment{"tgw-2": {Id: "peering", Table: "t", Available: true}}
+	far.Peers = map[string]*edgev1.TransitAttachment{"tgw-1": s.hub.Peers["tgw-2"]}
+	s.hub.Tables["t"].Routes["10.2.0.0/16"] = &edgev1.TransitRoute{Peer: "tgw-2"}
+	far.Tables["t"].Routes["10.1.0.0/16"] = &edgev1.TransitRoute{Peer: "tgw-1"}
+	s.Gateway = func(id string) *edgev1.TransitGateway {
+		return map[string]*edgev1.TransitGateway{"tgw-1": s.hub, "tgw-2": far}[id]
+	}
+}
+
+func TestPeeredGateways(t *testing.T) {
+	loop := func(s *scene) {
+		s.Gateway("tgw-2").Tables["t"].Routes["10.2.0.0/16"] = &edgev1.TransitRoute{Peer: "tgw-1"}
+	}
+	checkRows(t, connect, map[string]row{
+		"static routes":       works(overPeeredGateways),
+		"no group references": gets(KindIngress, overPeeredGateways, serverHas(https(in, "client"))),
+		"a loop":              gets(KindGateway, overPeeredGateways, loop),
+	})
+	onlyAtPeer := func(s *scene) { delete(s.hub.Attachments, "b") }
+	checkRows(t, func(s *scene) string { return strings.Join(s.Neighbours(s.a), " ") }, map[string]row{
+		"peered and attached": gets("b"),
+		"at the peer":         gets("b", overPeeredGateways, onlyAtPeer),
+		"at a pending peer":   gets("", overPeeredGateways, onlyAtPeer, func(s *scene) { s.hub.Peers["tgw-2"].Available = false }),
+	})
+}
+
+func TestHopsOfAConnection(t *testing.T) {
+	kinds := func(s *scene) string {
+		var all []string
+		for _, hop := range s.Connect(s.client, s.server, 443) {
+			all = append(all, hop.Kind)
+		}
+		return strings.Join(all, "; ")
+	}
+	const firewalls = "network ACLs; egress rules; ingress rules"
+	checkRows(t, kinds, map[string]row{
+		"from outside": gets("network ACLs; ingress rules", onPremises),
+		"in a VPC":     gets("route; "+firewalls, inOneVPC),
+		"a peering":    gets("route; peering; return route; "+firewalls, overPeering),
+		"a gateway":    gets("route; transit gateway; return route; transit gateway, return; "+firewalls, overGateway),
 	})
 }

@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"fmt"
 	"net/netip"
 	"testing"
 
@@ -90,4 +91,31 @@ func TestOutagesStopConnections(t *testing.T) {
 			t.Errorf("%s: an outage stops the connection: got %t, want %t; the hops are %+v", row.name, got, row.want, hops)
 		}
 	}
+}
+
+// Each degradation is applied once: by a load balancer if the hops name it, and otherwise by an edge.
+func TestDegradationsOfBalancers(t *testing.T) {
+	slow := func(o *outagev1.Outage) func(*scene) {
+		o.Share = 1
+		o.DelayNanos = 1
+		return func(s *scene) {
+			s.a.Interfaces["10.1.1.9"].Id = "client"
+			s.server.VPC.Interfaces[s.server.Address.String()].Id = "server"
+			s.Outages = outage.List{o}
+		}
+	}
+	zone, server := slow(&outagev1.Outage{Zone: "x"}), slow(&outagev1.Outage{Interfaces: []string{"server"}})
+	fromBalancer := clientIs(ApplicationBalancer)
+	applied := func(s *scene) string {
+		return fmt.Sprint(len(Degradations(s.Connect(s.client, s.server, 443))), s.ZonesMetAtSource(s.client, s.server))
+	}
+	checkRows(t, applied, map[string]row{
+		"between programs":           gets("0 []", zone),
+		"a slow target":              gets("1 []", fromBalancer, server),
+		"a slow source":              gets("0 []", fromBalancer, slow(&outagev1.Outage{Interfaces: []string{"client"}})),
+		"a slow endpoint":            gets("0 []", fromBalancer, serverIs(Passive), server),
+		"an endpoint's zone":         gets("1 [x]", fromBalancer, serverIs(Passive), zone),
+		"a balancer's zone":          gets("1 []", serverIs(NetworkBalancer), zone),
+		"a balancer's own interface": gets("0 []", serverIs(NetworkBalancer), server),
+	})
 }
