@@ -71,7 +71,9 @@ Access:
 Resource policy:
   different
 `
-	if exit != 1 || said != "" || !strings.HasPrefix(out, want) || !strings.Contains(out, "newly denied:") || strings.Contains(out, "newly allowed:") {
+	// The first policy lets in only those callers about whom the authorizer says nothing.
+	const gain = "Lambda authorizer neither allows nor denies"
+	if exit != 1 || said != "" || !strings.HasPrefix(out, want) || !strings.Contains(out, "newly denied:") || !strings.Contains(out, gain) {
 		t.Errorf("exit code %d\n%s%s\n%s", exit, out, said, cmp.Diff(want, out))
 	}
 	exit, out, _ = run(after, "diff", file, "dev", "-o", "json")

@@ -94,7 +94,7 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 		return nil
 	case result.Verdict != diff.Equal:
 		if doc := cmp.Or(old, changed); c.of(doc) != policy.IdentityPolicy && !doc.IsTrust() {
-			adviseOnScope(g, options)
+			adviseOnScope(g, options, result)
 		}
 		return cli.ExitCouldNot
 	}
@@ -102,7 +102,11 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 }
 
 // adviseOnScope names the flags that would leave out requests which the user's API never receives.
-func adviseOnScope(g *cli.Globals, o diff.Options) {
+func adviseOnScope(g *cli.Globals, o diff.Options, r diff.Result) {
+	if w := cmp.Or(r.NewlyAllowed, r.NewlyDenied); w != nil && w.When == "" && len(w.Request.Context) > 0 {
+		// The example shows the condition that has changed.
+		return
+	}
 	var flags []string
 	if len(o.Attachment.Authorizations) == 0 {
 		flags = append(flags, "--authorization NONE")

@@ -12,7 +12,7 @@ type direction struct {
 	slot func(*Result) **Witness
 	// isLoss is true if the new policy is the stricter one.
 	isLoss bool
-	// isOfDeny is true if the stricter policy denies explicitly, and the other one is silent.
+	// isOfDeny is true if the stricter policy denies explicitly, as a private API without a policy does, and the other one is silent.
 	isOfDeny bool
 }
 
@@ -42,10 +42,12 @@ func (d *direction) goals(p *problem) []*formula {
 		return ofDeny
 	case p.given.attachment == nil:
 		return []*formula{some(slices.Concat(to.changedAllow, from.changedDeny)...), to.allows(), not(from.allows())}
+	case d.isOfDeny && from.isAbsent:
+		return append(p.gains(from, to), to.silent())
 	case d.isOfDeny:
 		return slices.Concat(ofDeny, p.gains(from, to), []*formula{truth(!to.isAbsent)})
 	}
-	return append(p.gains(from, to), some(truth(from.isAbsent || to.isAbsent), some(to.allow...)))
+	return append(p.gains(from, to), some(truth(to.isAbsent), some(to.allow...)))
 }
 
 // shows reports whether the grades of a caller's request differ in this direction, and returns the text for Witness.When.
@@ -59,7 +61,7 @@ func (d *direction) shows(g *given, caller *policy.Principal, from, to grade) (w
 		return "", from == denied && verdicts[to].Effect == policy.Silent
 	case g.attachment == nil:
 		return "", isAllow(to) && !isAllow(from)
-	case d.isOfDeny != (from == denied && to == unmentioned):
+	case d.isOfDeny != ((from == denied || from == noPolicy) && to == unmentioned):
 		return "", false
 	}
 	c, ok := g.circumstanceOfGain(caller, from, to)
