@@ -114,7 +114,7 @@ func unavailable(t *testing.T, file string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if *seed != 0 && strings.Contains(string(text), "type: process") {
+	if *seed != 0 && (strings.Contains(string(text), "type: process") || strings.Contains(string(text), "client:")) {
 		return "runs programs, which a simulation cannot"
 	}
 	if *seed != 0 && strings.Contains(string(text), "cluster: add node") {
