@@ -74,11 +74,13 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 		}
 		found.warn(0, found.checker.CheckPartial(options.Given))
 	}
+	var gate evidence.Result
 	namesResource := options.Under != "" || options.Given != nil && options.Given.Resource != ""
 	if api := diff.DeployedAPI(oldFile.owned(), newFile.owned()); api != "" && !namesResource && options.Attachment.Kind != policy.EndpointPolicy {
 		cli.Fprintf(g.Stderr, "Only requests to %s are compared, because one policy seems to be deployed there; "+
 			"if it was copied from another API, name yours with --under.\n", api)
 		options.Under = api
+		requireOwnAPI(&gate, api, oldFile, newFile)
 	}
 	result, err := diff.Compare(old, changed, options)
 	if err != nil {
@@ -98,7 +100,8 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 		}
 		return cli.ExitCouldNot
 	}
-	return found.exit()
+	found.require(&gate)
+	return exitUnlessObserved(g, gate)
 }
 
 // adviseOnScope names the flags that would leave out requests which the user's API never receives.

@@ -39,6 +39,8 @@ type attachment struct {
 	owner string
 	// isOfRole is true for an inline policy of a role, which may be longer than a managed policy.
 	isOfRole bool
+	// isQuoted is true if the whole file is a policy in the quoting in which AWS returns it.
+	isQuoted bool
 }
 
 // policyText is the JSON of a policy.
@@ -59,7 +61,9 @@ func findPolicy(text []byte) (policyText, error) {
 	if _, err := policy.ParseGeneral(text); err == nil {
 		return policyText{json: text}, nil
 	}
-	if plain, err := policy.Unwrap(string(text)); err == nil && plain != string(bytes.TrimSpace(text)) {
+	plain, err := policy.Unwrap(string(text))
+	isQuoted := err == nil && plain != string(bytes.TrimSpace(text))
+	if isQuoted {
 		text = []byte(plain)
 	}
 	// The limit on the size also limits what aliases may add.
@@ -79,7 +83,7 @@ func findPolicy(text []byte) (policyText, error) {
 		if isJSON {
 			found = text
 		}
-		return policyText{json: found}, err
+		return policyText{json: found, attachment: attachment{isQuoted: isQuoted}}, err
 	case root.Get("Resources") != nil:
 		return policyText{}, errors.New("this is a CloudFormation template, not a policy: " + fromTemplate)
 	case hclStart().Match(start):

@@ -39,7 +39,7 @@ func DeployedAPI(source, deployed Owned) string {
 	if source.Owner != "" && deployed.Owner != "" && source.Owner != deployed.Owner {
 		return ""
 	}
-	if deployed.hasShortForm() {
+	if deployed.HasShortForm() {
 		source, deployed = deployed, source
 	}
 	owner := cmp.Or(deployed.Owner, source.Owner)
@@ -56,7 +56,7 @@ func DeployedAPI(source, deployed Owned) string {
 		}
 	}
 	apis := own
-	if len(own) == 0 && source.hasShortForm() && !deployed.hasShortForm() {
+	if len(own) == 0 && source.HasShortForm() && !deployed.HasShortForm() {
 		apis = added
 	}
 	if apis = slices.Compact(apis); len(apis) != 1 {
@@ -65,7 +65,8 @@ func DeployedAPI(source, deployed Owned) string {
 	return apis[0]
 }
 
-func (o Owned) hasShortForm() bool {
+// HasShortForm reports whether a resource begins with execute-api:/, which stands for the policy's own API.
+func (o Owned) HasShortForm() bool {
 	return slices.ContainsFunc(o.sortedResources(), func(resource string) bool { return strings.HasPrefix(resource, apiService+":/") })
 }
 
