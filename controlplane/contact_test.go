@@ -99,7 +99,7 @@ func (c *trio) write(t *testing.T, at *Server) uint64 {
 // versions while the node is still cut off.
 func TestPlaceLeavesANodeThatIsCutOff(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, nil)
+	c := startTrio(t, shortHeartbeat)
 	p := c.place(t)
 	for range 2 {
 		at := c.carrying(t)
@@ -127,7 +127,7 @@ func TestPlaceLeavesANodeThatIsCutOff(t *testing.T) {
 // places reach no one.
 func TestPlaceLeavesANodeThatNobodyHears(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, nil)
+	c := startTrio(t, shortHeartbeat)
 	p := c.place(t)
 	at := c.carrying(t)
 	poll.Until(t, "the place has a version", func() bool { return p.Index() > 0 })
@@ -141,7 +141,7 @@ func TestPlaceLeavesANodeThatNobodyHears(t *testing.T) {
 // While there is no leader at all, a place stays connected to its node.
 func TestPlaceStaysWithoutALeader(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, nil)
+	c := startTrio(t, shortHeartbeat)
 	p := c.place(t)
 	at := c.carrying(t)
 	poll.Until(t, "the place has a version", func() bool { return p.Index() > 0 })

@@ -25,9 +25,9 @@ type contentLab struct {
 	followers []*Server
 }
 
-func newContentLab(t *testing.T) *contentLab {
+func newContentLab(t *testing.T, change func(*Config)) *contentLab {
 	t.Parallel()
-	l := &contentLab{trio: startTrio(t, nil), s3Client: s3Client{t, aws.Credentials{AccessKeyID: "test", SecretAccessKey: "test"}}}
+	l := &contentLab{trio: startTrio(t, change), s3Client: s3Client{t, aws.Credentials{AccessKeyID: "test", SecretAccessKey: "test"}}}
 	l.head = l.leader(t, l.nodes...)
 	l.followers = l.others(l.head)
 	l.expect(l.head, "PUT", "/assets", "", 200)
@@ -105,7 +105,7 @@ func TestUploadNeedsMajority(t *testing.T) {
 	if testing.Short() {
 		t.Skip("an upload retries for some seconds")
 	}
-	l := newContentLab(t)
+	l := newContentLab(t, nil)
 	repair := l.breakStore(l.followers[0])
 	l.expect(l.head, "PUT", "/assets/two", "two copies", 200)
 	if !hasContent(l.followers[1], "two copies") {
@@ -126,7 +126,7 @@ func TestUploadOverSlowLinks(t *testing.T) {
 	if testing.Short() {
 		t.Skip("the transfer takes some seconds")
 	}
-	l := newContentLab(t)
+	l := newContentLab(t, nil)
 	l.wires.Throttle(100 << 10)
 	content := strings.Repeat("x", 700<<10)
 	l.expect(l.head, "PUT", "/assets/a", content, 200)
@@ -136,7 +136,7 @@ func TestUploadOverSlowLinks(t *testing.T) {
 }
 
 func TestReturningNodeFetchesContent(t *testing.T) {
-	l := newContentLab(t)
+	l := newContentLab(t, shortHeartbeat)
 	away := l.followers[0]
 	l.setCut(true, away)
 	l.expect(l.head, "PUT", "/assets/a", "content", 200)
@@ -148,7 +148,7 @@ func TestReturningNodeFetchesContent(t *testing.T) {
 }
 
 func TestDamagedContent(t *testing.T) {
-	l := newContentLab(t)
+	l := newContentLab(t, nil)
 	l.putEverywhere("/assets/a", "content")
 	l.damage("content", l.head, l.followers[0])
 	if got := l.expect(l.head, "GET", "/assets/a", "", 200); got != "content" || !hasContent(l.head, "content") {
@@ -173,7 +173,7 @@ func TestDamagedContent(t *testing.T) {
 }
 
 func TestRemovalKeepsLastCopy(t *testing.T) {
-	l := newContentLab(t)
+	l := newContentLab(t, nil)
 	l.putEverywhere("/assets/a", "content")
 	l.putEverywhere("/assets/b", "lost already")
 	leaving := l.followers[0]

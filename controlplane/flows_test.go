@@ -10,7 +10,7 @@ import (
 
 func TestEveryNodeListsAllFlows(t *testing.T) {
 	t.Parallel()
-	c := startTrio(t, nil)
+	c := startTrio(t, shortHeartbeat)
 	c.leader(t, c.nodes...)
 	for _, node := range c.nodes {
 		pool := &adminv1.Flow{Kind: adminv1.FlowKind_FLOW_KIND_CONNECTION, Client: "internet", Name: "db.test", Count: 1}

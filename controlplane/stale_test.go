@@ -21,6 +21,7 @@ func TestStaleReadsWithoutALeader(t *testing.T) {
 	t.Parallel()
 	keys := make(chan aws.Credentials, 3)
 	c := startTrio(t, func(cfg *Config) {
+		shortHeartbeat(cfg)
 		cfg.Auth = AuthSigV4
 		cfg.RootKey = func(_, id, secret string) { keys <- aws.Credentials{AccessKeyID: id, SecretAccessKey: secret} }
 	})

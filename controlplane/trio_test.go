@@ -57,7 +57,7 @@ func startTrio(t testing.TB, change func(*Config)) *trio {
 		}
 		cfg := Config{
 			ID: v.ID, Dir: t.TempDir(), CA: ca, Identity: identity, GRPC: listeners[i], API: listen(), Auth: AuthNone,
-			Bootstrap: voters, Network: c.wires.Add(v.ID, v.Address), KeepLeadership: true,
+			Bootstrap: voters, Network: c.wires.Add(v.ID, v.Address), KeepLeadership: true, HeartbeatTimeout: poll.LongHeartbeat,
 			Logger: slog.New(slog.DiscardHandler), Registerer: prometheus.NewRegistry(),
 		}
 		if change != nil {
@@ -77,6 +77,9 @@ func startTrio(t testing.TB, change func(*Config)) *trio {
 	c.awaitReady(t, c.nodes...)
 	return c
 }
+
+// shortHeartbeat selects the product's default, for tests that cut a node off.
+func shortHeartbeat(cfg *Config) { cfg.HeartbeatTimeout = 0 }
 
 func (c *trio) awaitReady(t testing.TB, nodes ...*Server) {
 	t.Helper()

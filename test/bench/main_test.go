@@ -61,12 +61,13 @@ func build(b *testing.B) string {
 func cluster(b *testing.B, nodes, edges int, edgeArgs ...string) *clusters.Cluster {
 	b.Helper()
 	c, err := clusters.New(clusters.Config{
-		Binary:   build(b),
-		Dir:      b.TempDir(),
-		Nodes:    nodes,
-		Edges:    edges,
-		OwnPorts: true,
-		EdgeArgs: edgeArgs,
+		Binary:         build(b),
+		Dir:            b.TempDir(),
+		Nodes:          nodes,
+		ShortHeartbeat: true,
+		Edges:          edges,
+		OwnPorts:       true,
+		EdgeArgs:       edgeArgs,
 	})
 	if err != nil {
 		b.Fatal(err)

@@ -21,6 +21,7 @@ import (
 	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/internal/freeport"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	"github.com/posternhq/postern/test/poll"
 )
 
 // pollEvery is the interval at which states are polled.
@@ -42,6 +43,8 @@ type Config struct {
 	NodeArgs, EdgeArgs []string
 	// Auth is how nodes authenticate callers. The default is "none".
 	Auth string
+	// ShortHeartbeat gives the nodes the product's default instead of poll.LongHeartbeat.
+	ShortHeartbeat bool
 }
 
 // Cluster is a set of processes that know each other.
@@ -118,6 +121,9 @@ func (c *Cluster) node(id string, free *freeport.Ports) (*processes.Process, err
 
 func (c *Cluster) arrangeNode(p *processes.Process, members ...string) {
 	args := []string{"--listen-api", p.API, "--listen-grpc", p.GRPC, "--auth", cmp.Or(c.cfg.Auth, "none")}
+	if !c.cfg.ShortHeartbeat {
+		args = append(args, "--heartbeat", poll.LongHeartbeat.String())
+	}
 	c.arrange(p, "server", slices.Concat(args, c.cfg.NodeArgs, members)...)
 }
 

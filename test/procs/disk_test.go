@@ -22,7 +22,7 @@ func startFaulty(t *testing.T) *clusters.Cluster {
 	if err := os.WriteFile(secret, []byte(faultSecret), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return start(t, clusters.Config{Nodes: 3, NodeArgs: []string{"--faults", secret}})
+	return start(t, clusters.Config{Nodes: 3, ShortHeartbeat: true, NodeArgs: []string{"--faults", secret}})
 }
 
 // breakDisk keeps a fault of a node's disk in force until end is called.

@@ -22,7 +22,7 @@ import (
 // and paused. Some order of these operations must explain every answer.
 func TestLinearizable(t *testing.T) {
 	const registers, clients = 6, 8
-	c := start(t, clusters.Config{Nodes: 3, Edges: 1})
+	c := start(t, clusters.Config{Nodes: 3, ShortHeartbeat: true, Edges: 1})
 	var apis [registers]string
 	for i := range apis {
 		var made struct{ ID string }

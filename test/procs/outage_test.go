@@ -88,7 +88,7 @@ func TestServingWithoutControlPlane(t *testing.T) {
 // TestServingWithPausedControlPlane checks that edges and DNS servers also
 // answer if the nodes keep their connections open but do not respond.
 func TestServingWithPausedControlPlane(t *testing.T) {
-	c := start(t, clusters.Config{Nodes: 3, Edges: 1, OwnPorts: true})
+	c := start(t, clusters.Config{Nodes: 3, ShortHeartbeat: true, Edges: 1, OwnPorts: true})
 	w := settle(t, c)
 	watchers := serving(t, c, w)
 	for _, p := range c.Nodes {

@@ -14,7 +14,7 @@ import (
 // TestStatusWithoutQuorum checks that the last surviving node still authenticates its operator, and reports which nodes
 // exist and which of them respond.
 func TestStatusWithoutQuorum(t *testing.T) {
-	c, err := clusters.New(clusters.Config{Binary: binary, Dir: t.TempDir(), Nodes: 3, Auth: "sigv4"})
+	c, err := clusters.New(clusters.Config{Binary: binary, Dir: t.TempDir(), Nodes: 3, ShortHeartbeat: true, Auth: "sigv4"})
 	if err != nil {
 		t.Fatal(err)
 	}

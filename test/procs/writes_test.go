@@ -250,7 +250,7 @@ func TestLeaderKilledUnderWrites(t *testing.T) {
 // TestLeaderPausedUnderWrites pauses the leader. When the node resumes, it believes that it is still the leader, but it
 // must not acknowledge any write on that basis.
 func TestLeaderPausedUnderWrites(t *testing.T) {
-	c := start(t, clusters.Config{Nodes: 3, Edges: 1})
+	c := start(t, clusters.Config{Nodes: 3, ShortHeartbeat: true, Edges: 1})
 	w := write(t, c, 12)
 	w.more(t, 100)
 	for range 2 {

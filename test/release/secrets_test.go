@@ -34,7 +34,7 @@ func TestSecretsAreSealed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := cluster(t, clusters.Config{Binary: old, Dir: dir, Nodes: 3})
+	c := cluster(t, clusters.Config{Binary: old, Dir: dir, Nodes: 3, ShortHeartbeat: true})
 	if err := clusters.StartAll(t.Context(), c.Nodes...); err != nil {
 		t.Fatal(err)
 	}

@@ -99,7 +99,7 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 	}
 	isRecent := commit == anonymous || hasClusterID
 
-	c := cluster(t, clusters.Config{Binary: old, Dir: dir, Nodes: 3, Edges: 2, OwnPorts: !smoothly})
+	c := cluster(t, clusters.Config{Binary: old, Dir: dir, Nodes: 3, ShortHeartbeat: true, Edges: 2, OwnPorts: !smoothly})
 	if err := c.Start(ctx); err != nil {
 		t.Fatal(err)
 	}

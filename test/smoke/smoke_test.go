@@ -54,7 +54,7 @@ func TestClusterSurvivesLeader(t *testing.T) {
 // start runs a cluster until the test ends, and prints its logs if the test fails.
 func start(ctx context.Context, t *testing.T, binary string) *clusters.Cluster {
 	t.Helper()
-	c, err := clusters.New(clusters.Config{Binary: binary, Dir: t.TempDir(), Nodes: 3, Edges: 1})
+	c, err := clusters.New(clusters.Config{Binary: binary, Dir: t.TempDir(), Nodes: 3, ShortHeartbeat: true, Edges: 1})
 	if err != nil {
 		t.Fatal(err)
 	}

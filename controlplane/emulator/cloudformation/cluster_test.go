@@ -46,6 +46,9 @@ func startTrio(t *testing.T, change func(*controlplane.Config)) *testCluster {
 	return startCluster(t, 3, change)
 }
 
+// shortHeartbeat selects the product's default, for tests that cut a node off.
+func shortHeartbeat(cfg *controlplane.Config) { cfg.HeartbeatTimeout = 0 }
+
 // startCluster starts a cluster and waits until it is ready.
 func startCluster(t *testing.T, size int, change func(*controlplane.Config)) *testCluster {
 	t.Helper()
@@ -80,18 +83,19 @@ func startCluster(t *testing.T, size int, change func(*controlplane.Config)) *te
 		identity, err := ca.Identity(pki.RoleServer, voter.ID)
 		check(err)
 		cfg := controlplane.Config{
-			ID:             voter.ID,
-			Dir:            t.TempDir(),
-			CA:             ca,
-			Identity:       identity,
-			GRPC:           listeners[i],
-			API:            listen(),
-			Auth:           controlplane.AuthNone,
-			Bootstrap:      voters,
-			Network:        c.wires.Add(voter.ID, voter.Address),
-			KeepLeadership: true,
-			Logger:         slog.New(slog.DiscardHandler),
-			Registerer:     prometheus.NewRegistry(),
+			ID:               voter.ID,
+			Dir:              t.TempDir(),
+			CA:               ca,
+			Identity:         identity,
+			GRPC:             listeners[i],
+			API:              listen(),
+			Auth:             controlplane.AuthNone,
+			Bootstrap:        voters,
+			Network:          c.wires.Add(voter.ID, voter.Address),
+			KeepLeadership:   true,
+			HeartbeatTimeout: poll.LongHeartbeat,
+			Logger:           slog.New(slog.DiscardHandler),
+			Registerer:       prometheus.NewRegistry(),
 		}
 		if change != nil {
 			change(&cfg)

@@ -45,6 +45,7 @@ func (s stacks) dynamoDB(operation, body string) string {
 func TestOtherServer(t *testing.T) {
 	server := moto.Start(t)
 	c := startTrio(t, func(cfg *controlplane.Config) {
+		shortHeartbeat(cfg)
 		if err := cfg.OtherServices.UnmarshalText([]byte("missing=" + server)); err != nil {
 			t.Fatal(err)
 		}

@@ -39,6 +39,7 @@ func startRoleLab(t *testing.T) roleLab {
 		t.Skip("elections are not for -short")
 	}
 	c := startTrio(t, func(cfg *controlplane.Config) {
+		shortHeartbeat(cfg)
 		cfg.Auth = controlplane.AuthSigV4
 		cfg.RootKey = func(_, _, _ string) {}
 	})

@@ -62,7 +62,7 @@ func TestStackOutlivesLeader(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it deploys 60 APIs on three nodes")
 	}
-	c := startTrio(t, nil)
+	c := startTrio(t, shortHeartbeat)
 	leader := c.leader(t, c.nodes...)
 	const apis = 60
 	client := cloudformationv1.NewCloudFormationClient(leader.Conn())

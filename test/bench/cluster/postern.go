@@ -35,7 +35,7 @@ type postern struct {
 }
 
 func startPostern(ctx context.Context, l *lab, who, binary string) (_ *postern, err error) {
-	c, err := clusters.New(clusters.Config{Binary: binary, Dir: filepath.Join(l.data(), who), Nodes: 3})
+	c, err := clusters.New(clusters.Config{Binary: binary, Dir: filepath.Join(l.data(), who), Nodes: 3, ShortHeartbeat: true})
 	if err != nil {
 		return nil, err
 	}
