@@ -86,15 +86,29 @@ func eachTag(m protoreflect.Message, visit func(key, value string)) {
 
 // tagged returns a function that sets aws:RequestTag/KEY and aws:TagKeys from the tags in a request, and
 // aws:ResourceTag/KEY from the tags of the stored resource. records returns the keys under which that
-// resource is stored.
+// resource is stored, or nothing if the resource is an entry of an account's settings.
 func tagged(records func(w lookup, resource string) []state.Key) func(lookup, *policy.Request, proto.Message) {
 	return func(w lookup, r *policy.Request, req proto.Message) {
 		requestTags(r, req.ProtoReflect())
 		tags := tagValues{}
-		for _, k := range records(w, pathOf(string(r.Resource))) {
+		keys := records(w, pathOf(string(r.Resource)))
+		for _, k := range keys {
 			eachTag(w.View.Get(k).ProtoReflect(), tags.add)
 		}
+		if len(keys) == 0 {
+			w.eachTagOfSetting(string(r.Resource), tags.add)
+		}
 		tags.set(r, "aws:ResourceTag/")
+	}
+}
+
+func (w lookup) eachTagOfSetting(arn string, visit func(key, value string)) {
+	for setting := range w.View.List(statev1.Type_TYPE_ACCOUNT_SETTING, w.Account, w.Region, "") {
+		eachMessage(setting.ProtoReflect(), func(entry protoreflect.Message) {
+			if text(entry, "arn") == arn {
+				eachTag(entry, visit)
+			}
+		})
 	}
 }
 
@@ -131,7 +145,7 @@ var apiRecords = map[string]statev1.Type{
 }
 
 // describeAPI sets apigateway:Request/…, apigateway:Resource/…, and aws:ResourceTag/…
-// of the API, stage, API key, usage plan, VPC link, client certificate or domain name.
+// of the API, stage, API key, usage plan, VPC link, client certificate, domain name or access association.
 func (w lookup) describeAPI(r *policy.Request, req proto.Message) {
 	path := pathOf(string(r.Resource))
 	// In a tag operation, take the condition keys from the resource that is being tagged.
@@ -152,6 +166,9 @@ func (w lookup) describeAPI(r *policy.Request, req proto.Message) {
 	}
 	if len(names) > 2 && names[1] == "vpclinks" {
 		stored(statev1.Type_TYPE_VPC_LINK_V2, names[2])
+	}
+	if len(names) > 5 && names[1] == "domainnameaccessassociations" {
+		stored(statev1.Type_TYPE_DOMAIN_NAME_ACCESS_ASSOCIATION, names[3]+"/"+names[5])
 	}
 	// A stage's own tags override the tags of its API.
 	if len(names) > 4 && names[3] == "stages" {

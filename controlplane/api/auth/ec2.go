@@ -180,6 +180,10 @@ func (w lookup) ec2Tags(name, id string) []*ec2v1.Tag {
 		if tags := kind.Tags(r, id); tags != nil {
 			return *tags
 		}
+		// The ARN of a key pair has its name.
+		if pair := r.GetKeyPair(); pair.GetKeyName() == id {
+			return pair.GetTags()
+		}
 	}
 	return nil
 }

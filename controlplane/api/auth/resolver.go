@@ -46,9 +46,11 @@ func resolverActions(w lookup, name string, _ protoreflect.MethodDescriptor, req
 }
 
 func resolverKeys(w lookup, resource string) []state.Key {
-	kind, id, _ := strings.Cut(resource, "/")
-	if kind == "resolver-rule" {
+	switch kind, id, _ := strings.Cut(resource, "/"); kind {
+	case "resolver-rule":
 		return []state.Key{w.key(statev1.Type_TYPE_RESOLVER_RULE, id)}
+	case "resolver-endpoint":
+		return []state.Key{w.key(statev1.Type_TYPE_RESOLVER_ENDPOINT, id)}
 	}
-	return []state.Key{w.key(statev1.Type_TYPE_RESOLVER_ENDPOINT, id)}
+	return nil
 }
