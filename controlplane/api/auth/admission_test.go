@@ -13,6 +13,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/api/grpcsig"
 	"github.com/posternhq/postern/internal/aws/sigv4"
+	"github.com/posternhq/postern/internal/pki"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -48,6 +49,14 @@ func TestAdmit(t *testing.T) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
 		}
 	}
+	if err := g.admit(w.with(pki.RoleEdge, "e1"), method, nil); err != nil {
+		t.Errorf("with a certificate: %v", err)
+	}
+	g.cfg.Open = true
+	if err := g.admit(t.Context(), method, nil); err != nil {
+		t.Errorf("without authentication: %v", err)
+	}
+	g.cfg.Open = false
 	end()
 	for g.unauthenticated.Load() > 0 { // asynchronous
 		runtime.Gosched()

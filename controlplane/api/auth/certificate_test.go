@@ -7,6 +7,7 @@ import (
 	"encoding/pem"
 	"os"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -17,6 +18,7 @@ import (
 	"google.golang.org/grpc/tap"
 
 	"github.com/posternhq/postern/controlplane/envelope"
+	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/pki"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
@@ -61,7 +63,7 @@ func TestClientsDoNotNameThemselves(t *testing.T) {
 }
 
 // with returns the context of a call over a connection with the certificate of a role.
-func (w *world) with(role pki.Role, id string) context.Context {
+func (w *world) with(role pki.Role, id string, units ...string) context.Context {
 	w.t.Helper()
 	certificate, err := w.ca.Identity(role, id)
 	if err != nil {
@@ -77,6 +79,7 @@ func (w *world) with(role pki.Role, id string) context.Context {
 	if err != nil {
 		w.t.Fatal(err)
 	}
+	leaf.Subject.OrganizationalUnit = append(leaf.Subject.OrganizationalUnit, units...)
 	state := tls.ConnectionState{PeerCertificates: []*x509.Certificate{leaf}, VerifiedChains: [][]*x509.Certificate{{leaf}}}
 	return peer.NewContext(w.t.Context(), &peer.Peer{AuthInfo: credentials.TLSInfo{State: state}})
 }
@@ -90,6 +93,12 @@ func TestCertificates(t *testing.T) {
 		Value: &statev1.Record_Place{Place: &statev1.Place{Carrier: "e1"}},
 	})
 	node, edge, dns, nobody := w.with(pki.RoleServer, "n1"), w.with(pki.RoleEdge, "e1"), w.with(pki.RoleDNS, "d1"), t.Context()
+	member := w.with(pki.RoleEdge, "fleet", "group")
+	w.put(state.NewRecord(state.Key{Type: statev1.Type_TYPE_PLACE, ID: "d1"}, &statev1.Place{Carrier: "e1"}))
+	w.put(state.NewRecord(state.SettingsKey(), &statev1.Settings{Revoked: map[string]int64{
+		"edge/stolen":  time.Now().Add(time.Hour).Unix(),
+		"edge/renewed": time.Now().Add(-time.Hour).Unix(),
+	}}))
 	const (
 		progress  = clusterv1.Peer_Progress_FullMethodName
 		subscribe = syncv1.EdgeSync_Subscribe_FullMethodName
@@ -119,6 +128,11 @@ func TestCertificates(t *testing.T) {
 		{"an edge removes its place", edge, remove, place("edge/e1"), true, true},
 		{"an edge removes its place, which is gone", edge, remove, place("e1"), true, true},
 		{"an edge removes another's place", edge, remove, place("edge/e2"), false, true},
+		{"another's place has the caller's name", dns, remove, place("d1"), false, true},
+		{"a member removes its instance", member, remove, &adminv1.RemovePlaceRequest{Id: "e7", Instance: "i"}, true, true},
+		{"a member removes any instance", member, remove, place("e7"), false, true},
+		{"a revoked certificate", w.with(pki.RoleEdge, "stolen"), remove, place("stolen"), false, false},
+		{"a certificate from after the revocation", w.with(pki.RoleEdge, "renewed"), remove, place("renewed"), true, true},
 		{"a DNS server removes an edge's place", dns, remove, place("edge/e1"), false, true},
 	} {
 		for open, want := range map[bool]bool{false: c.signed, true: c.open} {
@@ -138,12 +152,34 @@ func TestCertificates(t *testing.T) {
 	}{
 		{"an edge", edge, syncv1.Domain_DOMAIN_EDGE, "e1", true},
 		{"an edge under another id", edge, syncv1.Domain_DOMAIN_EDGE, "e2", false},
+		{"a member of a group", member, syncv1.Domain_DOMAIN_EDGE, "e7", true},
+		{"a member with an invalid id", member, syncv1.Domain_DOMAIN_EDGE, "../e7", false},
 		{"an edge for DNS", edge, syncv1.Domain_DOMAIN_DNS, "e1", false},
 		{"a DNS server", dns, syncv1.Domain_DOMAIN_DNS, "d1", true},
 		{"nobody", nobody, syncv1.Domain_DOMAIN_EDGE, "e1", false},
 	} {
 		if err := CheckPlaces(c.ctx, c.domain, c.carrier); (err == nil) != c.want {
 			t.Errorf("%s: CheckPlaces = %v, want success = %v", c.name, err, c.want)
+		}
+	}
+}
+
+func TestOnlyForwardingNodesNameTheCaller(t *testing.T) {
+	w := newWorld(t)
+	for _, tt := range []struct {
+		role      pki.Role
+		forwarded []string
+		isKept    bool
+	}{
+		{pki.RoleServer, []string{"n2"}, true},
+		{pki.RoleServer, nil, false},
+		{pki.RoleEdge, []string{"n2"}, false},
+	} {
+		md := metadata.MD{envelope.Principal: {userARN}, envelope.Forwarded: tt.forwarded}
+		stamp(w.with(tt.role, "a"), md)
+		isStamped := md[envelope.Role] != nil && md[envelope.Secure] != nil
+		if (md[envelope.Principal] != nil) != tt.isKept || isStamped == tt.isKept {
+			t.Errorf("%+v: the metadata is %v", tt, md)
 		}
 	}
 }
