@@ -45,7 +45,9 @@ func addTrafficDoubts(result *evidence.Result, j *runner.Journal, seen *usertraf
 // judgedPeriod returns the time of the method. Requests may fail while the programs start, and while the rollbacks restore the
 // system.
 func judgedPeriod(j *runner.Journal) usertraffic.Period {
-	judged := usertraffic.Period{From: time.Time(j.Run[0].Start), To: time.Time(j.Run[0].Start).AddDate(1, 0, 0)}
+	// The journal lists the steps as they finish, so a step in the background can have begun before the first entry.
+	first := slices.MinFunc(j.Run, func(a, b *runner.Run) int { return time.Time(a.Start).Compare(time.Time(b.Start)) })
+	judged := usertraffic.Period{From: time.Time(first.Start), To: time.Time(first.Start).AddDate(1, 0, 0)}
 	if len(j.Rollbacks) > 0 {
 		judged.To = time.Time(j.Rollbacks[0].Start)
 	}
