@@ -1,116 +1,95 @@
 package verdict
 
-import (
-	"context"
-	"strings"
-	"testing"
-	"time"
+import "testing"
 
-	"github.com/posternhq/postern/chaos/experiment"
-	"github.com/posternhq/postern/chaos/runner"
-	"github.com/posternhq/postern/internal/evidence"
-	"github.com/posternhq/postern/internal/fault"
-	"github.com/posternhq/postern/test/optional"
-)
-
-// hitting is a cluster in which every fault has the same number of hits.
-type hitting struct {
-	quiet
-	hits int64
-}
-
-func (h hitting) InjectFault(_ context.Context, f fault.Fault, lasts time.Duration) (*runner.Injection, error) {
-	injection := &runner.Injection{Fault: f, Began: time.Now()}
-	if lasts == 0 {
-		lasts = time.Hour
-	}
-	injection.RecordEnd(injection.Began.Add(lasts), h.hits)
-	return injection, nil
-}
-
-// A run passes only if the user's own checks and programs were exposed to a fault that hit something.
-func TestExposure(t *testing.T) {
-	optional.Tool(t, "sh")
-	const (
-		succeeds   = "tolerance: 0, provider: {type: process, path: 'true'}}"
-		hypothesis = "steady-state-hypothesis: {title: h, probes: [{type: probe, name: front, " + succeeds + "]}\n"
-		cut        = "{type: action, name: cut, pauses: {before: 0.5, after: 1.1}, provider: {type: postern, fault: links edge1 nodes cut, for: 1s}}"
-		refuse     = "{type: action, name: refuse, provider: {type: postern, fault: 'backend 127.0.0.1:9 refuse'}}"
-		outage     = "{type: action, name: lose, pauses: {after: 1.1}, provider: {type: postern, fault: endpoint vpce-1 down}}"
-		order      = "{type: probe, name: order, " + succeeds
-		// exited waits until the program that program("touch FILE") starts has done its work.
-		exited = "{type: probe, name: wait, provider: {type: process, path: sh, arguments: [-c, 'until [ -e FILE ]; do sleep 0.01; done']}}"
-	)
-	method := func(steps ...string) string { return "method: [" + strings.Join(steps, ", ") + "]\n" }
-	program := func(script string) string {
-		return "extensions: [{name: postern, programs: [{name: shop, path: sh, arguments: [-c, '" + script + "']}]}]\n"
-	}
-	every := func(seconds string) string {
-		return "runtime: {hypothesis: {strategy: continuously, frequency: " + seconds + "}}\n"
-	}
-	for name, c := range map[string]struct {
-		text string
-		hits int64
-		code int
-		says string
-	}{
-		"a fault that hit":          {hypothesis + method(cut), 1, 0, `"h" held`},
-		"a fault that missed":       {hypothesis + method(cut), 0, 2, "hit nothing"},
-		"an outage that hit":        {hypothesis + method(outage), 1, 0, `"h" held`},
-		"an outage that missed":     {hypothesis + method(outage), 0, 2, "hit nothing"},
-		"nothing checks the fault":  {method(cut), 1, 2, "nothing checked the effect"},
-		"a short fault and a probe": {method(refuse, order), 1, 0, `"order" succeeded despite`},
-		"a short fault that missed": {method(refuse, order), 0, 2, `"refuse" tested nothing`},
-		"a fault in the rollbacks":  {hypothesis + method(order) + "rollbacks: [" + refuse + "]", 0, 2, "move it from the rollbacks"},
-		"a hasty measurement": {
-			method(refuse, order, "{type: probe, name: rate, tolerance: [0, 50], provider: {type: postern, errors: edges}}"),
-			1, 2, `"rate" tested nothing`,
+// A run has tested nothing unless each fault hit something and lasted a second. The package's comment lists the exceptions.
+func TestFaultsMustTakeEffect(t *testing.T) {
+	cutFor := func(d string) step { return inject("cut", "fault: links edge1 nodes cut, for: "+d) }
+	placebo := inject("zero", "fault: 'disk n1 slow ${d}'").pausing(0, 2)
+	checkStories(t, map[string]story{
+		"a fault that hit":    {hypothesis: steps{front}, method: steps{timed}, says: "Held (Held) | observed: The hypothesis", omits: "warning"},
+		"a fault that missed": {hypothesis: steps{front}, method: steps{timed}, missed: true, code: 2, says: "Inconclusive | hit nothing"},
+		"a missed fault in the evidence": {
+			hypothesis: steps{front}, method: steps{lasting}, missed: true, code: 2,
+			says: `missing: The method's faults | scope: The hypothesis "h" was not exercised`,
 		},
-		"a frequent check":           {hypothesis + every("0.05") + method(cut), 1, 0, `"h" held`},
-		"a rare check":               {hypothesis + every("60") + method(exited, cut) + program("touch FILE; exec sleep 60"), 1, 2, `"front" never ran`},
-		"a program that keeps going": {program("exec sleep 60") + method(cut), 1, 0, `"shop" did not exit with an error`},
-		"a program that exits":       {hypothesis + program("touch FILE") + method(exited, cut), 1, 2, `the program "shop" exited`},
-		"a background step that ends": {
-			hypothesis + method("{type: probe, name: client, background: true, provider: {type: process, path: touch, arguments: [FILE]}}", exited, cut),
-			1, 2, `"client" tested nothing`,
+		"a drawn fault may miss":     {method: steps{timed}, missed: true, guarantees: oneHeld, cfg: Config{Drawn: true}},
+		"a kill needs no duration":   {hypothesis: steps{front}, method: steps{kill}},
+		"nor does a transfer":        {hypothesis: steps{rate}, method: steps{inject("move", "cluster: transfer n2"), rate}},
+		"a fault without a pause":    {method: steps{cut, front}, code: 2, says: "it lasted 0.0 s"},
+		"a fault of half a second":   {method: steps{cutFor("500ms").pausing(0, 0.6), front}, code: 2, says: "asks for only 500ms"},
+		"a long fault that is ended": {hypothesis: steps{front}, method: steps{cutFor("9s")}, code: 2, says: "(Not done) | after: 9"},
+		"that fault and a step":      {method: steps{cutFor("9s"), front}, code: 2, says: "(Not tested) | it lasted 0.0 s"},
+		"most of a long fault":       {hypothesis: steps{front}, method: steps{cutFor("9s").pausing(0, 7)}, says: "warning | instead of 9s"},
+		"a third of a short fault":   {hypothesis: steps{front}, method: steps{cutFor("1.2s").pausing(0, 0.4)}, code: 2, says: "of 1.2s"},
+		"a fault until the end":      {method: steps{lasting, front}, omits: "warning"},
+		"a brief fault of requests":  {method: steps{refuse, front}, says: `"front" succeeded despite | warning: In the step "refuse"`},
+		"that fault misses":          {method: steps{refuse, front}, missed: true, code: 2, says: "it lasted 0.0 s"},
+		"only the load meets it":     {hypothesis: steps{rate}, method: steps{refuse}, code: 2, says: "it lasted 0.0 s"},
+		"no tolerance judges it":     {method: steps{refuse, deploy}, guarantees: oneHeld, code: 2},
+		"a fault in the rollbacks":   {hypothesis: steps{front}, method: steps{front}, rollbacks: steps{cut}, code: 2, says: "move it from"},
+		"a script in the rollbacks":  {hypothesis: steps{front}, method: steps{front}, rollbacks: steps{deploy}, says: "(Held)"},
+		"that script is no stand-in": {hypothesis: steps{front}, method: steps{deploy.dry()}, rollbacks: steps{deploy}, code: 2},
+		"a dry fault and a script":   {hypothesis: steps{front}, method: steps{kill.dry(), deploy}, code: 2, says: "nothing was broken"},
+		"the same with a step":       {method: steps{kill.dry(), deploy, front}, code: 2, says: "its faults are all dry"},
+		"a measurement is no fault":  {hypothesis: steps{front}, method: steps{rate, deploy}},
+		"no drawn fault is injected": {method: steps{shell("action", "a", "false")}, cfg: Config{Drawn: true}, code: 2, says: "none of its"},
+		"the strength zero":          {method: steps{placebo, front}, more: "configuration: {d: 0ms}", code: 2, says: "strength zero"},
+		"the control of a series": {
+			method: steps{placebo, front}, more: "configuration: {d: 0ms}", cfg: Config{IsControl: true}, says: "only a control",
 		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			if testing.Short() && strings.Contains(c.text, "after: 1.1") {
-				t.Skip("the fault takes real time")
-			}
-			e, mistakes := experiment.Parse([]byte("title: t\n" + strings.ReplaceAll(c.text, "FILE", t.TempDir()+"/file")))
-			if len(mistakes) > 0 {
-				t.Fatalf("parsing found the errors %v, want none", mistakes)
-			}
-			j, err := runner.Execute(t.Context(), runner.Config{Experiment: e, Cluster: hitting{hits: c.hits}, Observer: quiet{}})
-			if err != nil {
-				t.Fatal(err)
-			}
-			if o := ComputeOutcome(e, j, nil, Config{}); o.ExitCode != c.code || !strings.Contains(o.Sentence, c.says) {
-				t.Errorf("exit code %d, %s: %s", o.ExitCode, o.Headline, o.Sentence)
-			}
-		})
-	}
+		"a control's other fault": {method: steps{timed, front}, missed: true, cfg: Config{IsControl: true}, code: 2},
+		"an association is a change": {
+			hypothesis: steps{gauge("name", "association: ns1").tolerating("[0, 200000]")}, says: "(Held) | resolved after 3m0s",
+		},
+		"no action": {hypothesis: steps{rate}, guarantees: oneIdle, says: "Nothing was tested | has no action | exercised 1 guarantee"},
+		"no check":  {method: steps{shell("probe", "look", "true")}, says: "This run checked nothing"},
+	})
 }
 
-// The result does not doubt that a fault took effect if a check has deviated under the fault.
-func TestDeviationLeavesNothingMissing(t *testing.T) {
-	optional.Tool(t, "false")
-	e, problems := experiment.Parse([]byte(`title: t
-method:
-- {type: action, name: refuse, provider: {type: postern, fault: 'backend 127.0.0.1:9 refuse'}}
-- {type: probe, name: order, tolerance: 0, provider: {type: process, path: 'false'}}`))
-	if len(problems) > 0 {
-		t.Fatal(problems)
-	}
-	j, err := runner.Execute(t.Context(), runner.Config{Experiment: e, Cluster: hitting{hits: 1}, Observer: quiet{}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	requirements := ComputeOutcome(e, j, nil, Config{}).Evidence.Requirements
-	if len(requirements) != 1 || requirements[0].Status != evidence.Failed {
-		t.Errorf("got the requirements %v, want only a failed one", requirements)
-	}
+// A guarantee, a probe or one of the user's programs must have been exposed to each fault.
+func TestChecksMustMeetFaults(t *testing.T) {
+	client := shell("probe", "client", "true").background()
+	restart := inject("restart", "program: restart shop").pausing(1, 1)
+	checkStories(t, map[string]story{
+		"nothing checks the fault":   {method: steps{timed}, guarantees: oneIdle, code: 2, says: "add a hypothesis | missing: The method's"},
+		"a question":                 {method: steps{timed}, cfg: Config{IsAnswered: true}, says: "Measured (Held) | had its effect"},
+		"a question without a fault": {method: steps{kill.dry(), front}, cfg: Config{IsAnswered: true}, code: 2},
+		"a failed question":          {method: steps{timed, gauge("g", "guarantee: 3")}, cfg: Config{IsAnswered: true}, code: 1, omits: "Measured"},
+		"an action's own result":     {method: steps{deploy.tolerating("0")}, code: 2},
+		"a deviation is enough":      {method: steps{refuse, get("a", 500, "").tolerating("200")}, code: 1, omits: "missing"},
+		"a hasty measurement":        {method: steps{refuse, front, rate}, code: 2, says: `"rate" tested nothing`},
+		"a hasty deviation":          {method: steps{kill, gauge("a", "errors: nodes").tolerating("[1, 2]")}, code: 1, omits: "missing"},
+		"a hasty hypothesis":         {hypothesis: steps{rate}, method: steps{kill}, code: 2, says: "right after the step"},
+		"a patient hypothesis":       {hypothesis: steps{rate}, method: steps{kill.pausing(0, 1)}},
+		"a period waits by itself":   {method: steps{kill, gauge("a", "errors: nodes, period: during").tolerating("[0, 5]")}},
+		"a guarantee needs no wait":  {method: steps{kill, gauge("g", "guarantee: 2")}, guarantees: oneHeld, says: "g is held: fresh reads"},
+		"nor does an association":    {method: steps{kill, gauge("a", "association: ns1").tolerating("[0, 200000]")}},
+		"a measurement before":       {hypothesis: steps{front}, method: steps{rate, kill, gauge("a", "errors: nodes")}},
+		"a frequent check":           {hypothesis: steps{front}, method: steps{timed}, checkedAt: []float64{2}, omits: "warning | scope"},
+		"a rare check":               {hypothesis: steps{front}, method: steps{timed}, checkedAt: []float64{0, 4}, code: 2, says: "never ran"},
+		"a rare measurement":         {hypothesis: steps{rate}, method: steps{timed}, checkedAt: []float64{0}},
+		"a rare check of a script":   {hypothesis: steps{front}, method: steps{deploy}, checkedAt: []float64{0}, says: "warning: The continuous"},
+		"two checks of a script":     {hypothesis: steps{front}, method: steps{deploy}, checkedAt: []float64{0, 1}, omits: "warning"},
+		"a program's restart":        {more: daemon, hypothesis: steps{front}, method: steps{restart}, checkedAt: []float64{0}},
+		"a node's restart": {
+			hypothesis: steps{front}, method: steps{inject("a", "cluster: restart n1").pausing(1, 1)}, checkedAt: []float64{0}, code: 2,
+		},
+		"a program that exits early": {
+			more: quitter, hypothesis: steps{script}, method: steps{timed}, spans: ran("shop", 0, 1.5), code: 2,
+			says: `the program "shop" exited | a program exited too early`,
+		},
+		"a program that meets the fault":  {more: quitter, method: steps{timed, script}, spans: ran("shop", 0, 2.5)},
+		"a program that is started again": {more: quitter, method: steps{script, restart, script}, spans: ran("shop", 0, 0.5)},
+		"a program that misses a script":  {more: quitter, method: steps{deploy.pausing(1, 0)}, spans: ran("shop", 0, 0.5), code: 2},
+		"the same with a hypothesis": {
+			more: quitter, hypothesis: steps{script}, method: steps{deploy.pausing(1, 0)}, spans: ran("shop", 0, 0.5), code: 2,
+		},
+		"a background step that ends early": {
+			hypothesis: steps{front}, method: steps{client, timed}, code: 2, says: `"client" tested nothing | step finished too early`,
+		},
+		"a background step in the fault":       {hypothesis: steps{front}, method: steps{client, timed}, spans: ran("client", 0, 2)},
+		"a background step without a fault":    {hypothesis: steps{front}, method: steps{client, deploy}},
+		"background steps that are no clients": {hypothesis: steps{front}, method: steps{client.dry(), rate.background(), timed}},
+	})
 }

@@ -26,8 +26,6 @@ func TestDoubtsThatNoProbeRemoves(t *testing.T) {
 		own     = "tolerance: [0, 20], provider: {type: postern, errors: own}"
 	)
 	// The fault lasts from second 1 to second 5.
-	at := func(second float64) time.Time { return epoch.Add(time.Duration(second * float64(time.Second))) }
-	between := func(from, to float64) usertraffic.Period { return usertraffic.Period{From: at(from), To: at(to)} }
 	outage := []usertraffic.Gap{{Period: between(1, 5), Why: "the endpoint was down"}}
 	front := calls.Stats{Calls: 12, Failed: 12}
 	for name, test := range map[string]struct {
@@ -40,8 +38,8 @@ func TestDoubtsThatNoProbeRemoves(t *testing.T) {
 		want   string
 	}{
 		"an avoided outage":     {probe: program, gaps: outage},
-		"a silenced connection": {probe: program, gaps: outage, stalls: map[string]time.Time{"shop": at(2)}, want: "unseen-requests"},
-		"an earlier failure":    {probe: program, gaps: outage, stalls: map[string]time.Time{"shop": at(0.5)}},
+		"a silenced connection": {probe: program, gaps: outage, stalls: map[string]time.Time{"shop": second(2)}, want: "unseen-requests"},
+		"an earlier failure":    {probe: program, gaps: outage, stalls: map[string]time.Time{"shop": second(0.5)}},
 		"a silent client":       {probe: program, gaps: outage, pause: between(1, 4.7), want: "unseen-requests"},
 		"a short gap": {
 			probe: program, gaps: []usertraffic.Gap{{Period: between(1, 3)}}, pause: between(1, 3), want: "unseen-requests",

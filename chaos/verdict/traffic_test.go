@@ -19,7 +19,6 @@ import (
 	"github.com/posternhq/postern/internal/evidence"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/sched"
-	"github.com/posternhq/postern/test/optional"
 )
 
 // fastClock is a scheduler whose time passes only in pauses, which return at once.
@@ -34,6 +33,9 @@ var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 func (c *fastClock) Now() time.Time {
 	return epoch.Add(time.Duration(c.elapsed.Add(int64(time.Microsecond))))
 }
+
+// Go finishes a task before it returns, so that a step in the background has a definite time.
+func (c *fastClock) Go(task func()) { task() }
 
 func (c *fastClock) Wait(ctx context.Context, d time.Duration, on ...<-chan struct{}) int {
 	if d < 0 {
@@ -69,7 +71,6 @@ func requests(from, to time.Duration) (busy []usertraffic.Period) {
 }
 
 func TestTrafficEvidence(t *testing.T) {
-	optional.Tool(t, "sleep")
 	const (
 		program    = "extensions: [{name: postern, programs: [{name: client, path: sleep, arguments: [60]}]}]\n"
 		own        = "{type: probe, name: own, tolerance: [0, 1], provider: {type: postern, errors: own}}"

@@ -1,0 +1,142 @@
+package verdict
+
+import (
+	"cmp"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/posternhq/postern/chaos/userprogram"
+	"github.com/posternhq/postern/chaos/usertraffic"
+	"github.com/posternhq/postern/internal/requestclass"
+)
+
+type coverage = usertraffic.Coverage
+
+// seeing completes a coverage with a client that sends from the start until the given second.
+func seeing(until time.Duration, seen coverage) Config {
+	seen.Flows = []usertraffic.Flow{{Name: "from vpc-1", Busy: requests(0, until)}}
+	seen.Requests = len(seen.Flows[0].Busy)
+	return Config{Traffic: &seen}
+}
+
+func failedAt(at float64) Config {
+	return seeing(12, coverage{Errors: 1, Failures: []time.Time{second(at)}})
+}
+
+// If one of the user's requests fails, the run has a doubt until a probe tolerates that.
+func TestFailedRequestsNeedTolerance(t *testing.T) {
+	tolerant := func(fields string) steps { return steps{timed, gauge("a", fields).tolerating("[0, 900]")} }
+	during := tolerant("errors: own, period: during")
+	ofFirst := steps{timed, lasting, gauge("a", "errors: own, period: during timed").tolerating("[0, 5]")}
+	checkStories(t, map[string]story{
+		"no probe":               {method: steps{timed, front}, cfg: failedAt(2), code: 2, says: "(Inconclusive) | No `errors` or `latency`"},
+		"during the fault":       {method: during, cfg: failedAt(2), omits: "No `errors`"},
+		"before that period":     {method: append(steps{rate}, during...), cfg: failedAt(0.5), code: 2},
+		"after that period":      {method: during, cfg: failedAt(4.5), code: 2},
+		"during the named fault": {method: ofFirst, cfg: failedAt(2)},
+		"during another fault":   {method: ofFirst, cfg: failedAt(7), code: 2},
+		"a limit for before":     {method: tolerant("errors: own, period: before"), cfg: failedAt(2), code: 2},
+		"a limit for afterwards": {method: tolerant("errors: own, period: after"), cfg: failedAt(2)},
+		"a limit for one edge":   {method: tolerant("errors: edge1"), cfg: failedAt(2), code: 2},
+		"a limit for the nodes":  {method: steps{timed, rate}, cfg: failedAt(5), code: 2},
+		"a limit for the latency": {
+			method: tolerant("latency: own p50, period: during"), cfg: failedAt(2), code: 2, says: "a fast error passes",
+		},
+		"a script may expect it":  {method: steps{timed, script}, cfg: failedAt(5)},
+		"a success does not":      {method: steps{timed, front}, cfg: failedAt(5), code: 2},
+		"nor does a client":       {method: steps{timed, script.background()}, cfg: failedAt(5), code: 2},
+		"nor does a plain action": {method: steps{timed, deploy, front}, cfg: failedAt(5), code: 2},
+		"during the rollbacks":    {method: steps{timed, front}, rollbacks: steps{deploy}, cfg: failedAt(6)},
+		"during a script in the background": {
+			method: steps{deploy.background(), front.pausing(5, 0)}, spans: ran("deploy", 0, 8), cfg: failedAt(2), code: 2,
+		},
+		"an empty method": {hypothesis: steps{front}, cfg: seeing(1, coverage{Redirects: 1}), says: "scope: Redirects count as successes"},
+	})
+}
+
+func TestRequestsThatEdgesCannotSee(t *testing.T) {
+	gap := func(edge string, from, to float64) coverage {
+		return coverage{Gaps: []usertraffic.Gap{{Period: between(from, to), Edge: edge, Why: "it was down"}}}
+	}
+	stalled := gap("", 1, 6)
+	stalled.Stalls = map[string]time.Time{"shop": second(2)}
+	ofEdge := steps{timed, gauge("a", "errors: edge2").tolerating("[0, 5]")}
+	client := shell("probe", "client", "true").background()
+	pause := inject("pause", "program: pause shop").pausing(1, 6)
+	cached := coverage{Caches: []usertraffic.CacheUse{{Cache: requestclass.DoubtAuthorizerCache, Hits: []time.Time{second(2)}}}}
+	waited := func(isUnfinished bool) Config {
+		return seeing(12, coverage{Slow: []usertraffic.SlowRequest{{Period: between(1, 5.1), Unfinished: isUnfinished}}})
+	}
+	latency := gauge("a", "latency: own p50").tolerating("[0, 9000]")
+	checkStories(t, map[string]story{
+		"a gap at this edge":      {method: ofEdge, cfg: seeing(12, gap("edge2", 1, 3)), code: 2, says: "a is not checked: not measured, because"},
+		"a gap at all edges":      {method: ofEdge, cfg: seeing(12, gap("", 1, 3)), code: 2, says: "missing: The `errors`", omits: "a = "},
+		"a gap at another":        {method: ofEdge, cfg: seeing(12, gap("edge1", 1, 3)), says: "a = 0"},
+		"a gap afterwards":        {method: ofEdge, cfg: seeing(12, gap("", 6, 7))},
+		"a gap without clients":   {method: ofEdge, cfg: Config{Traffic: new(gap("", 1, 3))}, says: "a = 0"},
+		"a probe in the gap":      {method: steps{lasting, front, rate}, cfg: seeing(12, gap("", 1, 6)), says: "rate = 0"},
+		"a script before it":      {method: steps{script, timed, front}, cfg: seeing(12, gap("", 1, 3)), code: 2},
+		"a gap before the method": {method: steps{timed, front}, cfg: seeing(12, gap("", 0, 0.5))},
+		"a deviation and a gap": {
+			method: steps{timed, gauge("a", "errors: own").tolerating("[1, 2]")}, cfg: seeing(12, gap("", 1, 3)), code: 1,
+			says: "a is deviated", omits: "probes see your requests",
+		},
+		"a silent client": {
+			method: steps{lasting, rate, own}, cfg: seeing(1, coverage{}), code: 2, says: "own is not checked: not measured in full | rate is held",
+		},
+		"a stalled program":         {more: daemon, method: steps{lasting, script}, cfg: Config{Traffic: &stalled}, code: 2},
+		"a stalled background step": {method: steps{lasting, client, script}, cfg: Config{Traffic: &stalled}, code: 2, says: "scope: No request"},
+		"a stalled probe":           {method: steps{lasting, rate.background(), script}, cfg: Config{Traffic: &stalled}, omits: "scope: No req"},
+		"a paused client":           {more: daemon, method: steps{pause, own}, cfg: seeing(1, coverage{}), says: "was seen during the step"},
+		"a paused client in a gap":  {more: daemon, method: steps{pause, script}, cfg: seeing(1, gap("", 1, 7))},
+		"two clients":               {more: daemon, method: steps{lasting, client, own}, cfg: seeing(12, coverage{}), says: "cannot tell your"},
+		"a fault in the rollbacks":  {method: steps{timed, own}, rollbacks: steps{cut}, cfg: seeing(12, coverage{}), code: 2},
+		"a script in the rollbacks": {method: steps{timed, own}, rollbacks: steps{deploy}, cfg: seeing(12, coverage{})},
+		"a client outlasts the probe": {
+			method: steps{deploy.background(), timed, own.pausing(0, 3)}, spans: ran("deploy", 0, 8), cfg: seeing(12, coverage{}),
+		},
+		"the only fault does so": {
+			method: steps{deploy.background(), own.pausing(5, 3)}, spans: ran("deploy", 0, 8), cfg: seeing(12, coverage{}), code: 2,
+		},
+		"a cache after a script":    {method: steps{deploy.pausing(1, 4), front}, cfg: seeing(12, cached), code: 2},
+		"that script only prepares": {method: steps{deploy, timed, front}, cfg: seeing(12, cached)},
+		"that script is a client":   {method: steps{deploy.background(), front.pausing(5, 0)}, cfg: seeing(12, cached)},
+		"a cache before a program":  {more: daemon, method: steps{pause, front}, cfg: seeing(12, cached), code: 2},
+		"a tolerated wait":          {method: steps{lasting, latency}, cfg: waited(false)},
+		"a wait without an end":     {method: steps{lasting, latency}, cfg: waited(true), code: 2},
+		"the same after a script":   {method: steps{deploy.pausing(0, 5), front}, cfg: waited(true), code: 2, says: "unfinished-requests"},
+	})
+}
+
+// The experiment's client reports its own requests, so gaps at the edges do not matter.
+func TestClientThatReportsItself(t *testing.T) {
+	const client = "extensions: [{name: postern, client: {command: [./orders], persistent: true}}]"
+	reporting := func(p Program, reported Config) Config {
+		p.AtEdges = cmp.Or(p.AtEdges, &coverage{Requests: 1})
+		reported.Program = &p
+		return reported
+	}
+	fine := seeing(12, coverage{Gaps: []usertraffic.Gap{{Period: between(1, 3), Why: "it was down"}}})
+	exitsAt := func(at float64) Config {
+		return reporting(Program{Exit: &userprogram.Exit{At: second(at), Err: errors.New("it exited")}}, fine)
+	}
+	elsewhere := reporting(Program{AtEdges: &coverage{}}, fine)
+	refused := Program{AtEdges: &coverage{Requests: 1, Errors: 1}}
+	throttle := inject("a", "fault: calls ec2 throttle").pausing(1, 4)
+	method := steps{timed, own}
+	checkStories(t, map[string]story{
+		"a gap":                    {more: client, method: method, cfg: reporting(Program{}, fine), says: "own is held", omits: "scope"},
+		"an early probe":           {more: client, method: steps{own, timed, front}, cfg: reporting(Program{}, fine), code: 2},
+		"an untolerated failure":   {more: client, method: steps{timed, front}, cfg: reporting(Program{}, failedAt(2)), code: 2},
+		"an exit during the fault": {more: client, method: method, cfg: exitsAt(2), code: 2, says: "keep it running"},
+		"an exit after it":         {more: client, method: method, cfg: exitsAt(4)},
+		"an exit after a script":   {more: client, method: steps{deploy, own}, cfg: exitsAt(4), code: 2},
+		"another server":           {more: client, method: method, cfg: elsewhere, says: "scope: No request of your program"},
+		"a deployment script":      {more: client, method: steps{throttle, own}, cfg: elsewhere, omits: "scope"},
+		"ignored errors":           {more: client, method: method, cfg: reporting(refused, fine), says: "as curl does without -f"},
+		"reported errors":          {more: client, method: method, cfg: reporting(refused, failedAt(2)), omits: "scope"},
+		"errors on standard error": {more: client, method: method, cfg: reporting(Program{Unreported: "timeout"}, fine), code: 2},
+		"no method":                {more: client, hypothesis: steps{own}, cfg: reporting(Program{}, fine)},
+	})
+}
