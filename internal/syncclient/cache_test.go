@@ -348,11 +348,10 @@ func TestSnapshotsThatAreRefused(t *testing.T) {
 		"from the past": func() []*syncv1.Snapshot {
 			old := newOrigin()
 			old.change(map[string]string{"a": "0"})
-			old.index = 0
 			return []*syncv1.Snapshot{old.full()}
 		},
 	} {
-		c.set.index = o.index
+		c.set.index = 2
 		if _, err := c.set.verify(domain, broken(), c.cfg.Verify); err == nil {
 			t.Errorf("%s: accepted", name)
 		}

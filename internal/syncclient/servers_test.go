@@ -35,6 +35,8 @@ func TestLearnedServers(t *testing.T) {
 	check("a message of an older release", c, "b", "a")
 	c.learnServers(&syncv1.Current{Echo: 1, CutOff: true, Nodes: []string{"c"}})
 	check("the list of a node without a leader", c, "b", "a", "c")
+	c.learnServers(&syncv1.Current{Nodes: []string{"c"}})
+	check("a list that no leader has confirmed", c, "b", "a", "c")
 	c.learnServers(&syncv1.Current{Echo: 1, Nodes: []string{"d"}})
 	check("the replacement of all nodes", c, "b", "d")
 	check("a restart", clientOfServers(dir, "b"), "b", "d")
