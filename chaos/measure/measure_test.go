@@ -348,3 +348,28 @@ func TestUnseenRequestsGetNoFigures(t *testing.T) {
 		t.Errorf("got the figures %+v and the answer %q, want none", during, summary.Answer())
 	}
 }
+
+func TestAnswersAboutUnusualRuns(t *testing.T) {
+	exited := func(s *Set) *Set {
+		s.Add(history.Line{Kind: history.ClientEnd, Error: "exit status 1"})
+		return s
+	}
+	atClient := func(respond func(int64) response) *Set { return recordAt(history.AtClient, false, respond) }
+	slowAndFailing := func(ms int64) response {
+		return response{extraMs: slowed(5000, 10_000, 40)(ms).extraMs, fails: ms == 6050}
+	}
+	one := []Step{step(5, 10)}
+	slowdown := step(2, 12)
+	slowdown.Slows = true
+	for want, summary := range map[string]Summary{
+		"Your program exited after 50 successes.":    exited(atClient(silent(5000, 20_000))).Summary(one),
+		"10 of your 200 requests failed, for 910ms.": exited(atClient(failing(5000, 6000))).Summary(one),
+		"1 of your 200 requests failed, and they":    atClient(slowAndFailing).Summary(one),
+		`"" and 2 more faults`:                       record(failing(5000, 6000)).Summary(slices.Repeat(one, 5)),
+		`Under "": Your requests slowed`:             record(slowed(2000, 12_000, 40)).Summary([]Step{slowdown, step(8, 12)}),
+	} {
+		if got := strings.Join(summary.Answer(), " "); !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

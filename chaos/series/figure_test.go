@@ -140,3 +140,33 @@ func TestWritesThatNeverResumedAreALowerBound(t *testing.T) {
 		}
 	}
 }
+
+func TestWorstReadingOfSeveralFaultsCounts(t *testing.T) {
+	custom := Figure{Name: "custom"}
+	unclear := Figure{Name: "custom", MayFallBeWorse: true}
+	for _, c := range []struct {
+		first, second Reading
+		want          string
+	}{
+		{probe.at(200.0004), probe.at(100), "200 from 200"},
+		{probe.at(100), probe.over(200), "200 from 200, or more"},
+		{rate.at(20), rate.at(10), "10 from 10"},
+		{custom.at(1), custom.at(2), "2 from 1"},
+		{custom.at(2), custom.at(1), "2 from 1, and a fall may be worse"},
+		{unclear.at(1), custom.at(2), "2 from 1, and a fall may be worse"},
+	} {
+		var l readingList
+		l.merge(c.first)
+		l.merge(c.second)
+		got := fmt.Sprintf("%g from %g", l[0].Value, l[0].spread().Lowest)
+		if l[0].IsLowerBound {
+			got += ", or more"
+		}
+		if l[0].MayFallBeWorse {
+			got += ", and a fall may be worse"
+		}
+		if got != c.want {
+			t.Errorf("%s at %g and %g: got %q, want %q", c.first.Name, c.first.Value, c.second.Value, got, c.want)
+		}
+	}
+}

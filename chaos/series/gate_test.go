@@ -72,6 +72,7 @@ func TestGateDecisions(t *testing.T) {
 		"a lower bound that is worse":  {runsOf(same), runsOf(probe.over(2000)), "", fails},
 		"the main figure has vanished": {runsOf(latency.at(9), rate.at(5)), runsOf(rate.at(5)), "", cannotTell},
 		"a probe has vanished":         {runsOf(same, otherProbe.at(9)), runsOf(same), "", cannotTell},
+		"another figure has vanished":  {runsOf(same, latency.at(9)), runsOf(same), "", passes},
 		"a probe is new":               {runsOf(same), runsOf(same, otherProbe.at(9)), "", cannotTell},
 		"a noisy second probe":         {runsOf(same, otherProbe.at(100)), noisy(runsOf(same, otherProbe.at(100))), "", cannotTell},
 		"no figures":                   {runsOf(), runsOf(), "", cannotTell},
@@ -181,7 +182,9 @@ func runsReading(t *testing.T, tolerance, values string) *Series {
 	v := strings.Fields(values)
 	e, problems := experiment.Parse(fmt.Appendf(nil, `title: t
 configuration: {v: "%s"}
-steady-state-hypothesis: {title: h, probes: [{type: probe, name: p, tolerance: %s, provider: {type: process, path: echo, arguments: ["${v}"]}}]}
+steady-state-hypothesis:
+  title: h
+  probes: [{type: probe, name: p, tolerance: %s, provider: {type: process, path: echo, arguments: ["${v}"]}}]
 method: [{type: action, name: break, setting: v, provider: {type: process, path: echo, arguments: ["%s"]}}]
 rollbacks: [{type: action, name: mend, setting: v, provider: {type: process, path: echo, arguments: ["%s"]}}]
 `, v[0], tolerance, v[1], v[2]))
@@ -214,6 +217,7 @@ func TestGateOnARepeatedProbe(t *testing.T) {
 		"a throughput dips from 0":       {between(0, 9999), "100 99 100", "100 60 100", "", cannotTell, 100},
 		"a latency with a floor peaks":   {between(1, 900), "10 20 10", "10 300 10", "p", fails, 300},
 		"a cold start hides no peak":     {between(1, 900), "800 20 10", "800 300 10", "p", fails, 300},
+		"only the new throughput dips":   {between(0, 9999), "100 100 100", "100 60 100", "", cannotTell, 100},
 		"a latency peaks":                {between(0, 900), "10 20 10", "10 300 10", "", fails, 300},
 		"a latency improves":             {between(0, 900), "50 300 50", "10 20 10", "p", passes, 20},
 		"it improves after a cold start": {between(0, 900), "700 300 50", "700 20 10", "", passes, 20},
@@ -279,5 +283,25 @@ func TestTablesOfLowerBounds(t *testing.T) {
 	want = [][]string{{"probe", ">900ms", ">200ms", "cannot tell"}, {"recovery", "500ms", ">800ms", "worse"}}
 	if !slices.EqualFunc(got, want, slices.Equal) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestSentencesOfComparisons(t *testing.T) {
+	gate := new(25.0)
+	baseline := runsOf(probe.at(100))
+	other := runsOf(probe.at(100))
+	other.Title = "other"
+	single := &Series{Values: []string{""}, Repeat: 1, Runs: baseline.Runs[:1]}
+	for want, got := range map[string]*Summary{
+		`Better than the baseline: "probe" changed by -60ms`:  runsOf(probe.at(40), otherProbe.at(1)).SummarizeAgainst(baseline, "", nil),
+		`changed by +2s (+2s to +2s), and the limit is +25ms`: runsOf(probe.at(2100)).SummarizeAgainst(baseline, "", gate),
+		`changed by 0 (0 to 0), and the limit is ±25/s`:       runsOf(rate.at(100)).SummarizeAgainst(runsOf(rate.at(100)), "", gate),
+		`The baseline is another experiment, "other".`:        baseline.SummarizeAgainst(other, "", nil),
+		`runs on each side; raise --repeat`:                   single.SummarizeAgainst(baseline, "", gate),
+		baseline.Summarize("").Sentence:                       baseline.SummarizeAgainst(nil, "", nil),
+	} {
+		if !strings.Contains(got.Sentence, want) {
+			t.Errorf("got %q, want %q", got.Sentence, want)
+		}
 	}
 }

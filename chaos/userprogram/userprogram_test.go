@@ -26,6 +26,7 @@ var lines = []struct {
 	{"OK 3ms\r", true, "3ms"},
 	{"\ufeffok\t1.5 s", true, "1.5s"},
 	{"200 GET 12.5ms 9s", true, "12.5ms"},
+	{"ok 12 ms", true, "12ms"},
 	{"ok 12", true, ""},
 	{"ok 0", true, ""},
 	{"ok -3ms", true, ""},
@@ -129,7 +130,10 @@ func TestEachLineIsOneRequest(t *testing.T) {
 	<-r.Done()
 	got := stop()
 	if len(got) != 3 || !got[0].IsUntimed || got[1].IsUntimed || got[1].Duration() != 20*time.Millisecond || got[2].Outcome != history.Failed {
-		t.Errorf("got %+v, want a success without a time, one of 20ms, and a failure", got)
+		t.Fatalf("got %+v, want a success without a time, one of 20ms, and a failure", got)
+	}
+	if got[0].Duration() != 0 {
+		t.Errorf("the program's start counts as a request of %v", got[0].Duration())
 	}
 	if !r.Exit().IsCrash() {
 		t.Errorf("got %v, want a crash", r.Exit())

@@ -3,6 +3,8 @@ package fault
 import (
 	"strings"
 	"testing"
+
+	"github.com/posternhq/postern/internal/aws/awsmodel"
 )
 
 func TestCallFaults(t *testing.T) {
@@ -25,6 +27,17 @@ func TestCallFaults(t *testing.T) {
 		f, err := Parse(text)
 		if wantErr == "" && (err != nil || f.String() != text) || wantErr != "" && (err == nil || !strings.Contains(err.Error(), wantErr)) {
 			t.Errorf("%s: got %q and the error %v, want the error %q", text, f, err, wantErr)
+		}
+	}
+}
+
+func TestCallsAreSelectedByEitherNameOfTheService(t *testing.T) {
+	service := awsmodel.Signed("monitoring")[0]
+	for target, want := range map[string]bool{
+		"all": true, "monitoring": true, "cloudwatch:PutMetricData": true, "monitoring:ListMetrics": false, "ec2": false,
+	} {
+		if f, err := Parse("calls " + target + " throttle"); err != nil || f.SelectsCall(service, "PutMetricData") != want {
+			t.Errorf("%s: got the error %v; want selected = %t", target, err, want)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package policy
 
 import (
 	"runtime"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -21,6 +22,24 @@ func TestPlacesOfPolicies(t *testing.T) {
 		{text: "VpcEndpoints: [{ServiceName: a.s3}, " + endpoint + "]", kind: "endpoint"},
 		{text: endpoint, kind: "endpoint"},
 		{text: "VpcEndpoints: [" + endpoint + ", " + endpoint + "]", problem: "--vpc-endpoint-ids"},
+		{text: "servers: [{x-amazon-apigateway-endpoint-configuration: {vpcEndpointIds: [a]}}]\n" +
+			"x-amazon-apigateway-policy: {Statement: " + statement + "}", kind: "private"},
+		{text: "x-amazon-apigateway-endpoint-configuration: {vpcEndpointIds: []}\n" +
+			"x-amazon-apigateway-policy: {Statement: " + statement + "}", kind: "resource"},
+		{text: "{endpointConfiguration: {types: []}, policy: {Statement: " + statement + "}}", kind: "resource"},
+		{text: strconv.Quote(`{"Statement":{"Effect":"Deny","Principal":"*","Action":"*","Resource":"*"}}`), kind: "resource"},
+		{text: "VpcEndpoints: [{ServiceName: a.s3}]", problem: "has no PolicyDocument"},
+		{text: "VpcEndpoints: [{}, {}]", problem: "lists 2 endpoints"},
+		{text: "{id: a, createdDate: 1}", problem: "has no resource policy"},
+		{text: "{service: a, provider: {}}", problem: "has no provider.apiGateway.resourcePolicy"},
+		{text: "{id: a, service: b, Resources: {}}", problem: "CloudFormation template"},
+		{text: "{createdDate: a, provider: b, Resources: {}}", problem: "CloudFormation template"},
+		{text: "Statement: {Resource: !Sub a}", problem: "calls a function"},
+		{text: "Statement: {Resource: {Ref: a}}", problem: "calls a function"},
+		{text: `{"Statement": {"Resource": {"Fn::Sub": "a"}}}`, problem: "calls a function"},
+		{text: `{"Statement": ${statements}}`, problem: "Terraform template"},
+		{text: "policy = jsonencode({})", problem: "Terraform's HCL"},
+		{text: "openapi: 3.0.1", problem: "has no x-amazon-apigateway-policy"},
 		{text: "swagger: '2.0'", problem: "has no x-amazon-apigateway-policy"},
 		{text: "resourcePolicy: ${file(policy.yml)}", problem: "serverless print"},
 		{text: `Statement: {Effect: Allow, Action: "*", Resource: "*"}`, problem: "--kind identity"},

@@ -54,3 +54,55 @@ func TestAccess(t *testing.T) {
 		}
 	}
 }
+
+// The expected changes follow "Policy evaluation outcome tables" in API Gateway's guide.
+func TestWhoGainsAndLoses(t *testing.T) {
+	rule := func(effect, principal, method string) string {
+		return `{"Effect":"` + effect + `","Principal":` + principal + `,"Action":"execute-api:Invoke","Resource":"execute-api:/prod/` + method + `"}`
+	}
+	everyone := rule("Allow", `"*"`, "*")
+	readers := rule("Allow", `"*"`, "GET/*")
+	noWriters := readers + "," + rule("Deny", `"*"`, "PUT/*")
+	partner := readers + "," + rule("Allow", `{"AWS":"444455556666"}`, "PUT/*")
+	fromInternet := strings.Replace(everyone, "}", `,"Condition":{"Null":{"aws:SourceVpce":"true"}}}`, 1)
+	for name, c := range map[string]struct {
+		at *Attachment
+		// The policy wide admits every caller whom narrow admits. gains lists the ways in which it admits more.
+		narrow, wide, gains string
+	}{
+		"a Deny without effect":              {ToAPI(true, policy.AuthNone), noWriters, readers, ""},
+		"a Deny against a caller's Allow":    {ToAPI(true, policy.AuthIAM), noWriters, readers, "silent"},
+		"a Deny against an authorizer":       {ToAPI(true, policy.AuthCustom), noWriters, readers, "silent"},
+		"an account, without signatures":     {ToAPI(true, policy.AuthNone), readers, partner, ""},
+		"an account, with signatures":        {ToAPI(true, policy.AuthIAM), readers, partner, "allowed"},
+		"a private API's first policy":       {ToAPI(true, policy.AuthIAM), "", readers, "allowed silent"},
+		"a public API loses its policy":      {ToAPI(false, policy.AuthNone), readers, "", "allowed"},
+		"a public API stays open":            {ToAPI(false, policy.AuthNone), fromInternet, "", ""},
+		"a public API admits other accounts": {ToAPI(false, policy.AuthIAM), "", everyone, "allowed"},
+		"an endpoint ignores authorization":  {&Attachment{policy.EndpointPolicy, []policy.Auth{policy.AuthIAM}}, noWriters, readers, ""},
+	} {
+		compare := func(texts ...string) Result {
+			var docs [2]*policy.Document
+			for i, text := range texts {
+				if text != "" {
+					docs[i] = parseStatements(t, text)
+				}
+			}
+			r, err := Compare(docs[0], docs[1], Options{Attachment: c.at, Under: "arn:aws:execute-api:eu-west-1:111122223333:a/prod/"})
+			if err != nil || len(r.Undecided) > 0 {
+				t.Errorf("%s: got %v, %v", name, r, err)
+			}
+			return r
+		}
+		want := [2]bool{strings.Contains(c.gains, "allowed"), strings.Contains(c.gains, "silent")}
+		if r := compare(c.narrow, c.wide); [2]bool{r.NewlyAllowed != nil, r.NewlySilent != nil} != want || r.MayGain() != (c.gains != "") {
+			t.Errorf("%s: got %v, want the gains %q", name, r, c.gains)
+		}
+		if r := compare(c.wide, c.narrow); [2]bool{r.NewlyDenied != nil, r.NewlyExplicit != nil} != want || r.MayGain() {
+			t.Errorf("%s, reversed: got %v, want the opposite of the gains %q", name, r, c.gains)
+		}
+	}
+	if !(Result{Undecided: []string{newlyAllowed}}).MayGain() {
+		t.Error("an undecided comparison ruled out a gain")
+	}
+}

@@ -38,6 +38,9 @@ func TestDeployedAPI(t *testing.T) {
 		{"a source for all APIs", allowing("", "arn:aws:execute-api:*:*:*"), allowing("k3v9x0q2ab", orders+"*"), orders},
 		{"copied from another account", allowing("", "arn:aws:execute-api:*:444455556666:*"), allowing("zz11zz22zz", orders+"*"), ""},
 		{"two owners", allowing("zz11zz22zz", users+"*"), allowing("k3v9x0q2ab", orders+"*"), ""},
+		{"one owner", allowing("k3v9x0q2ab", orders+"a/*"), allowing("k3v9x0q2ab", orders+"*"), orders},
+		{"an owner and a source", allowing("", short), allowing("k3v9x0q2ab", orders+"*"), orders},
+		{"a wildcard beside the API", allowing("", short), allowing("", orders+"*", "*"), orders},
 		{"no policy", allowing("", short), Owned{}, ""},
 	} {
 		forward, backward := DeployedAPI(tt.source, tt.deployed), DeployedAPI(tt.deployed, tt.source)
