@@ -228,9 +228,8 @@ func makesAssociation(a *experiment.Activity) bool {
 // judgeActionExposure is like judgeFaultExposure, for an experiment that has no faults of the provider "postern" in its
 // method. Postern cannot tell what a program or an HTTP request does, so any action may be the fault.
 func judgeActionExposure(e *experiment.Experiment, j *runner.Journal) (result Result, why string) {
-	if first := slices.IndexFunc(j.Run, (*runner.Run).WasDisruptive); first >= 0 {
-		began := time.Time(j.Run[first].Start)
-		if why := (disruption{j.Run[first], runner.Impact{From: began, To: began}}).whyProgramMissedFault(j); why != "" {
+	if first, broke := firstDisruption(e, j); broke {
+		if why := first.whyProgramMissedFault(j); why != "" {
 			return NotTested, why
 		}
 		return Held, ""

@@ -39,14 +39,6 @@ func (w *wrong) at(now time.Time) time.Duration {
 	return w.ahead + time.Duration((w.rate-1)*float64(now.Sub(w.since)))
 }
 
-// Ahead returns by how much the clock is ahead of the system's, which can be negative.
-func Ahead() time.Duration {
-	if w := adjusted.Load(); w != nil {
-		return w.at(time.Now())
-	}
-	return 0
-}
-
 // Adjust offsets the clock by jump and makes it run at rate from now on. Adjust(0, 1) restores the correct
 // time. Calls of Adjust must not be concurrent.
 func Adjust(jump time.Duration, rate float64) {

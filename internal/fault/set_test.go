@@ -119,7 +119,7 @@ func TestClock(t *testing.T) {
 		s := NewSet("n1")
 		at := func(want time.Duration) {
 			t.Helper()
-			if got := time.Until(clock.Now()); got != want || clock.Ahead() != want {
+			if got := time.Until(clock.Now()); got != want {
 				t.Errorf("the clock is ahead by %v, want %v", got, want)
 			}
 		}

@@ -38,9 +38,6 @@ func SocketDir() string {
 	return ""
 }
 
-// Doors is the former name of SocketDir. Only test/release uses it.
-func Doors() string { return SocketDir() }
-
 var localhost = netip.AddrFrom4([4]byte{127, 0, 0, 1})
 
 // bindable reports whether this machine has an address. It costs microseconds.

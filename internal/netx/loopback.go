@@ -9,9 +9,6 @@ const (
 	OnPremOctet = 255
 )
 
-// onPrem is the on-premises network, bound as 127.255.c.d.
-var onPrem = netip.PrefixFrom(netip.AddrFrom4([4]byte{192, 168, 0, 0}), 16)
-
 var loopback4 = netip.PrefixFrom(netip.AddrFrom4([4]byte{127, 0, 0, 0}), 8)
 
 // ToLoopback returns the address that represents addr on this host, for a VPC

@@ -35,7 +35,7 @@ func TestLoopback(t *testing.T) {
 		{7, prefixes("10.7.0.0/16"), "10.7.1.2", "127.7.1.2"},
 		{254, prefixes("172.31.0.0/16"), "172.31.255.254", "127.254.255.254"},
 		{9, prefixes("10.0.0.0/24", "10.1.1.0/24"), "10.1.1.9", "127.9.1.9"},
-		{OnPremOctet, []netip.Prefix{onPrem}, "192.168.5.6", "127.255.5.6"},
+		{OnPremOctet, []netip.Prefix{netip.MustParsePrefix("192.168.0.0/16")}, "192.168.5.6", "127.255.5.6"},
 		{0, prefixes("10.7.0.0/16"), "10.7.1.2", "10.7.1.2"},
 	} {
 		vpc, bound := netip.MustParseAddr(test.vpc), netip.MustParseAddr(test.bound)

@@ -77,7 +77,7 @@ func TestUpgrade(t *testing.T) {
 // back to the old version once before the final upgrade. Versions that write format 2 cannot read the checksum
 // that follows the term, so they cannot be rolled back to.
 func upgrade(t *testing.T, commit string, smoothly bool) {
-	if netx.Doors() != "" {
+	if netx.SocketDir() != "" {
 		optional.Missing(t, "the last release needs all of 127.0.0.0/8 on loopback")
 	}
 	dir := t.TempDir()

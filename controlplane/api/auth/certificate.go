@@ -2,6 +2,7 @@ package auth
 
 import (
 	"context"
+	"crypto/tls"
 	"slices"
 	"strings"
 	"time"
@@ -34,30 +35,26 @@ var restricted = []struct {
 // RoleOf returns the role and the id in the caller's verified certificate. ok is false if it has
 // none.
 func RoleOf(ctx context.Context) (role pki.Role, id string, ok bool) {
-	p, found := peer.FromContext(ctx)
-	if !found {
-		return "", "", false
+	return pki.RoleOf(tlsStateOf(ctx))
+}
+
+// tlsStateOf returns the zero value for a call without TLS.
+func tlsStateOf(ctx context.Context) tls.ConnectionState {
+	var info credentials.TLSInfo
+	if p, found := peer.FromContext(ctx); found {
+		info, _ = p.AuthInfo.(credentials.TLSInfo)
 	}
-	info, found := p.AuthInfo.(credentials.TLSInfo)
-	if !found {
-		return "", "", false
-	}
-	return pki.RoleOf(info.State)
+	return info.State
 }
 
 // CheckRevoked returns an error if the caller's certificate was revoked after it had been issued.
 func (g *Guard) CheckRevoked(ctx context.Context) error {
-	p, found := peer.FromContext(ctx)
-	if !found {
-		return nil
-	}
-	info, found := p.AuthInfo.(credentials.TLSInfo)
-	role, id, ok := pki.RoleOf(info.State)
-	if !found || !ok {
+	role, id, ok := RoleOf(ctx)
+	if !ok {
 		return nil
 	}
 	at := g.cfg.Latest().Settings().GetRevoked()[string(role)+"/"+id]
-	if at == 0 || pki.Issued(info.State.PeerCertificates[0]).Unix() > at {
+	if at == 0 || pki.Issued(tlsStateOf(ctx).PeerCertificates[0]).Unix() > at {
 		return nil
 	}
 	return status.Errorf(codes.PermissionDenied,
@@ -117,9 +114,7 @@ func GroupOf(ctx context.Context) string {
 	if !certified(ctx) {
 		return ""
 	}
-	p, _ := peer.FromContext(ctx)
-	info, _ := p.AuthInfo.(credentials.TLSInfo)
-	return pki.GroupOf(info.State.PeerCertificates[0])
+	return pki.GroupOf(tlsStateOf(ctx).PeerCertificates[0])
 }
 
 // CheckPlaces authorizes a subscription to snapshots. An edge may subscribe only to edge snapshots, and a

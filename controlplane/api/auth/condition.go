@@ -2,6 +2,7 @@ package auth
 
 import (
 	"cmp"
+	"strconv"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -193,7 +194,7 @@ func (w lookup) describeAPI(r *policy.Request, req proto.Message) {
 		}
 		r.SetContext("apigateway:Request/EndpointType", types...)
 		r.SetContext("apigateway:Request/ApiName", m.GetName())
-		r.SetContext("apigateway:Request/DisableExecuteApiEndpoint", boolean(m.GetDisableExecuteApiEndpoint()))
+		r.SetContext("apigateway:Request/DisableExecuteApiEndpoint", strconv.FormatBool(m.GetDisableExecuteApiEndpoint()))
 	case *apigatewayv1.ImportRestApiRequest, *apigatewayv1.PutRestApiRequest:
 		w.describeImport(r, m)
 	case *apigatewayv1.CreateDomainNameRequest:
@@ -215,7 +216,7 @@ func (w lookup) describeAPI(r *policy.Request, req proto.Message) {
 		patched(r, m.GetPatchOperations(), authorizerKeys)
 	case *apigatewayv1.PutMethodRequest:
 		r.SetContext("apigateway:Request/RouteAuthorizationType", strings.ToUpper(m.GetAuthorizationType()))
-		r.SetContext("apigateway:Request/ApiKeyRequired", boolean(m.GetApiKeyRequired()))
+		r.SetContext("apigateway:Request/ApiKeyRequired", strconv.FormatBool(m.GetApiKeyRequired()))
 	case *apigatewayv1.CreateDeploymentRequest:
 		r.SetContext("apigateway:Request/StageName", m.GetStageName())
 	case *apigatewayv1.CreateStageRequest:
@@ -259,15 +260,8 @@ func patched(r *policy.Request, patches []*awsv1.PatchOperation, keys map[string
 		case "authorizationType":
 			value = strings.ToUpper(value)
 		case "disableExecuteApiEndpoint", "apiKeyRequired":
-			value = boolean(strings.EqualFold(value, "true"))
+			value = strconv.FormatBool(strings.EqualFold(value, "true"))
 		}
 		r.SetContext(key, value)
 	}
-}
-
-func boolean(b bool) string {
-	if b {
-		return "true"
-	}
-	return "false"
 }

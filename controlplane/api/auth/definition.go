@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strconv"
 
 	"google.golang.org/protobuf/proto"
 
@@ -46,7 +47,7 @@ func (w lookup) describeImport(r *policy.Request, req proto.Message) {
 	// Set this condition key unless the import leaves the setting unchanged. That is the case if the import
 	// merges into an existing API and the definition omits the field.
 	if merges := again && put.GetMode() != "overwrite"; a.DisableExecuteApiEndpoint != nil || !merges {
-		r.SetContext("apigateway:Request/DisableExecuteApiEndpoint", boolean(a.GetDisableExecuteApiEndpoint()))
+		r.SetContext("apigateway:Request/DisableExecuteApiEndpoint", strconv.FormatBool(a.GetDisableExecuteApiEndpoint()))
 	}
 	if a.Name != nil {
 		r.SetContext("apigateway:Request/ApiName", a.GetName())
@@ -64,7 +65,7 @@ func (w lookup) describeImport(r *policy.Request, req proto.Message) {
 	for _, resource := range said.GetResources() {
 		for _, m := range resource.GetResourceMethods() {
 			add("RouteAuthorizationType", m.GetAuthorizationType())
-			add("ApiKeyRequired", boolean(m.GetApiKeyRequired()))
+			add("ApiKeyRequired", strconv.FormatBool(m.GetApiKeyRequired()))
 		}
 	}
 	for _, m := range said.GetAuthorizers() {

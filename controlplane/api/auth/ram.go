@@ -2,6 +2,7 @@ package auth
 
 import (
 	"cmp"
+	"strconv"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -34,10 +35,10 @@ func describeShare(w lookup, r *policy.Request, req proto.Message) {
 	const external = "ram:RequestedAllowsExternalPrincipals"
 	switch m := req.(type) {
 	case *ramv1.CreateResourceShareRequest:
-		r.SetContext(external, boolean(m.AllowExternalPrincipals == nil || m.GetAllowExternalPrincipals()))
+		r.SetContext(external, strconv.FormatBool(m.AllowExternalPrincipals == nil || m.GetAllowExternalPrincipals()))
 	case *ramv1.UpdateResourceShareRequest:
 		if m.AllowExternalPrincipals != nil {
-			r.SetContext(external, boolean(m.GetAllowExternalPrincipals()))
+			r.SetContext(external, strconv.FormatBool(m.GetAllowExternalPrincipals()))
 		}
 	}
 }

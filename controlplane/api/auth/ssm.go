@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"strconv"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -56,9 +57,9 @@ func describeParameters(w lookup, r *policy.Request, req proto.Message) {
 	tagged(parametersOf)(w, r, req)
 	switch m := req.(type) {
 	case *ssmv1.GetParametersByPathRequest:
-		r.SetContext("ssm:Recursive", boolean(m.GetRecursive()))
+		r.SetContext("ssm:Recursive", strconv.FormatBool(m.GetRecursive()))
 	case *ssmv1.PutParameterRequest:
-		r.SetContext("ssm:Overwrite", boolean(m.GetOverwrite()))
+		r.SetContext("ssm:Overwrite", strconv.FormatBool(m.GetOverwrite()))
 	}
 }
 

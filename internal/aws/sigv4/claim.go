@@ -288,30 +288,12 @@ func (c *Claim) at(text []byte) error {
 
 // basicTime reads a time such as 20150830T123600Z.
 func basicTime(b []byte) (time.Time, bool) {
-	if len(b) != len(timeLayout) || b[8] != 'T' || b[15] != 'Z' {
+	// time.Parse would also accept fractions of a second.
+	if len(b) != len(timeLayout) {
 		return time.Time{}, false
 	}
-	number := func(from, to int) int {
-		n := 0
-		for _, c := range b[from:to] {
-			if c < '0' || c > '9' {
-				return -1
-			}
-			n = n*10 + int(c-'0')
-		}
-		return n
-	}
-	year := number(0, 4)
-	month := number(4, 6)
-	day := number(6, 8)
-	hour := number(9, 11)
-	minute := number(11, 13)
-	second := number(13, 15)
-	t := time.Date(year, time.Month(month), day, hour, minute, second, 0, time.UTC)
-	// time.Date silently normalizes invalid fields, such as month 13 or the -1 that stands for non-digits.
-	// So the input is valid only if every field comes back unchanged.
-	return t, t.Year() == year && int(t.Month()) == month && t.Day() == day &&
-		t.Hour() == hour && t.Minute() == minute && t.Second() == second
+	t, err := time.Parse(timeLayout, string(b))
+	return t, err == nil
 }
 
 // CheckTime returns an error if the signature has expired, or if its time is in the

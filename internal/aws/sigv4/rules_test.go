@@ -106,6 +106,7 @@ func TestPresignedParameters(t *testing.T) {
 		{testStamp, "20260102_030405Z", badDate},
 		{testStamp, "20260102T0304050", badDate},
 		{testStamp, "20260102T03040:Z", badDate},
+		{testStamp, "20260102T030405.5Z", badDate},
 		{testStamp, "20260102T030460Z", badDate},
 		{testStamp, "20251302T030405Z", badDate},
 	} {
