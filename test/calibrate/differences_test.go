@@ -33,6 +33,7 @@ var knownDifferences = map[row]string{
 	{"calls apigateway throttle", "latency: writes p50"}:        "the lab gives the time of a response with a client error",
 	{"calls apigateway quotas", "errors: writes"}:               loadIsSpared,
 	{"calls apigateway quotas", "recovery: writes"}:             loadIsSpared,
+	{"process dns1 kill", "errors: edges"}:                      "a real restart takes so long that the first lookups time out",
 	{"dns ns1 lag 2s", "latency: edges p50"}:                    clientPolls,
 	{slowNetwork + ", process leader kill", "errors: writes"}:   "the lab also counts the writes that were in flight at the kill",
 

@@ -39,7 +39,7 @@ func (h *controlHint) observe(operation, userAgent string, logger *slog.Logger) 
 		h.timer = time.AfterFunc(controlTimeout, func() {
 			logger.Warn("Terraform has read a bucket, but its request for the tags has not arrived. " +
 				"If it reports `no such host`, run it as: HTTP_PROXY=$AWS_ENDPOINT_URL terraform apply " +
-				"(for https, see docs/reference/terraform.md)")
+				"(for https, see docs/reference/compatibility.md)")
 		})
 	}
 }
