@@ -300,7 +300,8 @@ func TestAnswerAboutAProgram(t *testing.T) {
 		{failing(0, 0), false, "None of your 200 requests failed."},
 		{failing(5000, 9100), false, "41 of your 200 requests failed, for 4.01s."},
 		{failing(5000, 20_000), true, "150 of your 200 requests failed, for 14.91s. They had not recovered 9.95s after the fault."},
-		{failing(4000, 6000), false, `20 of your 200 requests failed, 10 of them before any fault. Under "": 10 of your 200 requests failed, for 910ms.`},
+		{failing(4000, 6000), false, `20 of your 200 requests failed, 10 of them before any fault. ` +
+			`Under "": 10 of your 200 requests failed, for 910ms.`},
 		{slowed(5000, 10_000, 40), false, "None of your 200 requests failed, but they slowed from 10ms to 50ms."},
 		{stalled(5000, 10_000), false, "None of your 200 requests failed, but 49 took longer than usual, up to 4.96s."},
 		{stalled(5000, 10_000), true, "None of your 200 requests failed, but up to 4.96s passed between two results."},
@@ -333,7 +334,8 @@ func TestAnswerCountsEachFailureOnce(t *testing.T) {
 		{5, failing(8000, 9000), `Under "b": Your requests stopped for 1.01s, and 10 of 40 failed.`},
 		{5, failing(2000, 9000), `Under "a" and "b": Your requests stopped for 7.01s, and 70 of 100 failed.`},
 	} {
-		if got := record(c.respond).Summary([]Step{named("a", 2, c.endOfFirst), named("b", 8, 12)}).Answer(); !slices.Equal(got, []string{c.want}) {
+		got := record(c.respond).Summary([]Step{named("a", 2, c.endOfFirst), named("b", 8, 12)}).Answer()
+		if !slices.Equal(got, []string{c.want}) {
 			t.Errorf("got %q, want %q", got, c.want)
 		}
 	}
@@ -344,7 +346,8 @@ func TestUnseenRequestsGetNoFigures(t *testing.T) {
 	s.Add(history.Line{Kind: history.Fault, Call: 2e6, Value: "process edge2 kill", Members: []string{"edge2"}})
 	summary := s.Summary([]Step{step(5, 10)})
 	during := summary.Effects[0].Services[0].Periods[experiment.PeriodDuring]
-	if during.P50 != nil || during.ErrorPercent != nil || !summary.LacksUserRequests() || !strings.Contains(summary.Answer()[0], "could not be") {
+	if during.P50 != nil || during.ErrorPercent != nil || !summary.LacksUserRequests() ||
+		!strings.Contains(summary.Answer()[0], "could not be") {
 		t.Errorf("got the figures %+v and the answer %q, want none", during, summary.Answer())
 	}
 }

@@ -117,7 +117,11 @@ func valuesOf(readings []Reading) (values []float64) {
 
 // compareInterest orders figures by how closely they concern the user, by their prominence, and by how much they vary.
 func compareInterest(a, b Row) int {
-	return cmp.Or(cmp.Compare(a.closeness(), b.closeness()), cmp.Compare(a.Prominence, b.Prominence), cmp.Compare(a.variation(), b.variation()))
+	return cmp.Or(
+		cmp.Compare(a.closeness(), b.closeness()),
+		cmp.Compare(a.Prominence, b.Prominence),
+		cmp.Compare(a.variation(), b.variation()),
+	)
 }
 
 // closeness ranks the probes above the failures of the user's program, and those above the program's other figures.

@@ -7,7 +7,9 @@ func TestFaultsMustTakeEffect(t *testing.T) {
 	cutFor := func(d string) step { return inject("cut", "fault: links edge1 nodes cut, for: "+d) }
 	placebo := inject("zero", "fault: 'disk n1 slow ${d}'").pausing(0, 2)
 	checkStories(t, map[string]story{
-		"a fault that hit":    {hypothesis: steps{front}, method: steps{timed}, says: "Held (Held) | observed: The hypothesis", omits: "warning"},
+		"a fault that hit": {
+			hypothesis: steps{front}, method: steps{timed}, says: "Held (Held) | observed: The hypothesis", omits: "warning",
+		},
 		"a fault that missed": {hypothesis: steps{front}, method: steps{timed}, missed: true, code: 2, says: "Inconclusive | hit nothing"},
 		"a missed fault in the evidence": {
 			hypothesis: steps{front}, method: steps{lasting}, missed: true, code: 2,
@@ -20,21 +22,27 @@ func TestFaultsMustTakeEffect(t *testing.T) {
 		"a fault of half a second":   {method: steps{cutFor("500ms").pausing(0, 0.6), front}, code: 2, says: "asks for only 500ms"},
 		"a long fault that is ended": {hypothesis: steps{front}, method: steps{cutFor("9s")}, code: 2, says: "(Not done) | after: 9"},
 		"that fault and a step":      {method: steps{cutFor("9s"), front}, code: 2, says: "(Not tested) | it lasted 0.0 s"},
-		"most of a long fault":       {hypothesis: steps{front}, method: steps{cutFor("9s").pausing(0, 7)}, says: "warning | instead of 9s"},
-		"a third of a short fault":   {hypothesis: steps{front}, method: steps{cutFor("1.2s").pausing(0, 0.4)}, code: 2, says: "of 1.2s"},
-		"a fault until the end":      {method: steps{lasting, front}, omits: "warning"},
-		"a brief fault of requests":  {method: steps{refuse, front}, says: `"front" succeeded despite | warning: In the step "refuse"`},
-		"that fault misses":          {method: steps{refuse, front}, missed: true, code: 2, says: "it lasted 0.0 s"},
-		"only the load meets it":     {hypothesis: steps{rate}, method: steps{refuse}, code: 2, says: "it lasted 0.0 s"},
-		"no tolerance judges it":     {method: steps{refuse, deploy}, guarantees: oneHeld, code: 2},
-		"a fault in the rollbacks":   {hypothesis: steps{front}, method: steps{front}, rollbacks: steps{cut}, code: 2, says: "move it from"},
+		"most of a long fault": {
+			hypothesis: steps{front}, method: steps{cutFor("9s").pausing(0, 7)}, says: "warning | instead of 9s",
+		},
+		"a third of a short fault":  {hypothesis: steps{front}, method: steps{cutFor("1.2s").pausing(0, 0.4)}, code: 2, says: "of 1.2s"},
+		"a fault until the end":     {method: steps{lasting, front}, omits: "warning"},
+		"a brief fault of requests": {method: steps{refuse, front}, says: `"front" succeeded despite | warning: In the step "refuse"`},
+		"that fault misses":         {method: steps{refuse, front}, missed: true, code: 2, says: "it lasted 0.0 s"},
+		"only the load meets it":    {hypothesis: steps{rate}, method: steps{refuse}, code: 2, says: "it lasted 0.0 s"},
+		"no tolerance judges it":    {method: steps{refuse, deploy}, guarantees: oneHeld, code: 2},
+		"a fault in the rollbacks": {
+			hypothesis: steps{front}, method: steps{front}, rollbacks: steps{cut}, code: 2, says: "move it from",
+		},
 		"a script in the rollbacks":  {hypothesis: steps{front}, method: steps{front}, rollbacks: steps{deploy}, says: "(Held)"},
 		"that script is no stand-in": {hypothesis: steps{front}, method: steps{deploy.dry()}, rollbacks: steps{deploy}, code: 2},
 		"a dry fault and a script":   {hypothesis: steps{front}, method: steps{kill.dry(), deploy}, code: 2, says: "nothing was broken"},
 		"the same with a step":       {method: steps{kill.dry(), deploy, front}, code: 2, says: "its faults are all dry"},
 		"a measurement is no fault":  {hypothesis: steps{front}, method: steps{rate, deploy}},
-		"no drawn fault is injected": {method: steps{shell("action", "a", "false")}, cfg: Config{Drawn: true}, code: 2, says: "none of its"},
-		"the strength zero":          {method: steps{placebo, front}, more: "configuration: {d: 0ms}", code: 2, says: "strength zero"},
+		"no drawn fault is injected": {
+			method: steps{shell("action", "a", "false")}, cfg: Config{Drawn: true}, code: 2, says: "none of its",
+		},
+		"the strength zero": {method: steps{placebo, front}, more: "configuration: {d: 0ms}", code: 2, says: "strength zero"},
 		"the control of a series": {
 			method: steps{placebo, front}, more: "configuration: {d: 0ms}", cfg: Config{IsControl: true}, says: "only a control",
 		},
@@ -52,26 +60,36 @@ func TestChecksMustMeetFaults(t *testing.T) {
 	client := shell("probe", "client", "true").background()
 	restart := inject("restart", "program: restart shop").pausing(1, 1)
 	checkStories(t, map[string]story{
-		"nothing checks the fault":   {method: steps{timed}, guarantees: oneIdle, code: 2, says: "add a hypothesis | missing: The method's"},
+		"nothing checks the fault": {
+			method: steps{timed}, guarantees: oneIdle, code: 2, says: "add a hypothesis | missing: The method's",
+		},
 		"a question":                 {method: steps{timed}, cfg: Config{IsAnswered: true}, says: "Measured (Held) | had its effect"},
 		"a question without a fault": {method: steps{kill.dry(), front}, cfg: Config{IsAnswered: true}, code: 2},
-		"a failed question":          {method: steps{timed, gauge("g", "guarantee: 3")}, cfg: Config{IsAnswered: true}, code: 1, omits: "Measured"},
-		"an action's own result":     {method: steps{deploy.tolerating("0")}, code: 2},
-		"a deviation is enough":      {method: steps{refuse, get("a", 500, "").tolerating("200")}, code: 1, omits: "missing"},
-		"a hasty measurement":        {method: steps{refuse, front, rate}, code: 2, says: `"rate" tested nothing`},
-		"a hasty deviation":          {method: steps{kill, gauge("a", "errors: nodes").tolerating("[1, 2]")}, code: 1, omits: "missing"},
-		"a hasty hypothesis":         {hypothesis: steps{rate}, method: steps{kill}, code: 2, says: "right after the step"},
-		"a patient hypothesis":       {hypothesis: steps{rate}, method: steps{kill.pausing(0, 1)}},
-		"a period waits by itself":   {method: steps{kill, gauge("a", "errors: nodes, period: during").tolerating("[0, 5]")}},
-		"a guarantee needs no wait":  {method: steps{kill, gauge("g", "guarantee: 2")}, guarantees: oneHeld, says: "g is held: fresh reads"},
-		"nor does an association":    {method: steps{kill, gauge("a", "association: ns1").tolerating("[0, 200000]")}},
-		"a measurement before":       {hypothesis: steps{front}, method: steps{rate, kill, gauge("a", "errors: nodes")}},
-		"a frequent check":           {hypothesis: steps{front}, method: steps{timed}, checkedAt: []float64{2}, omits: "warning | scope"},
-		"a rare check":               {hypothesis: steps{front}, method: steps{timed}, checkedAt: []float64{0, 4}, code: 2, says: "never ran"},
-		"a rare measurement":         {hypothesis: steps{rate}, method: steps{timed}, checkedAt: []float64{0}},
-		"a rare check of a script":   {hypothesis: steps{front}, method: steps{deploy}, checkedAt: []float64{0}, says: "warning: The continuous"},
-		"two checks of a script":     {hypothesis: steps{front}, method: steps{deploy}, checkedAt: []float64{0, 1}, omits: "warning"},
-		"a program's restart":        {more: daemon, hypothesis: steps{front}, method: steps{restart}, checkedAt: []float64{0}},
+		"a failed question": {
+			method: steps{timed, gauge("g", "guarantee: 3")}, cfg: Config{IsAnswered: true}, code: 1, omits: "Measured",
+		},
+		"an action's own result":   {method: steps{deploy.tolerating("0")}, code: 2},
+		"a deviation is enough":    {method: steps{refuse, get("a", 500, "").tolerating("200")}, code: 1, omits: "missing"},
+		"a hasty measurement":      {method: steps{refuse, front, rate}, code: 2, says: `"rate" tested nothing`},
+		"a hasty deviation":        {method: steps{kill, gauge("a", "errors: nodes").tolerating("[1, 2]")}, code: 1, omits: "missing"},
+		"a hasty hypothesis":       {hypothesis: steps{rate}, method: steps{kill}, code: 2, says: "right after the step"},
+		"a patient hypothesis":     {hypothesis: steps{rate}, method: steps{kill.pausing(0, 1)}},
+		"a period waits by itself": {method: steps{kill, gauge("a", "errors: nodes, period: during").tolerating("[0, 5]")}},
+		"a guarantee needs no wait": {
+			method: steps{kill, gauge("g", "guarantee: 2")}, guarantees: oneHeld, says: "g is held: fresh reads",
+		},
+		"nor does an association": {method: steps{kill, gauge("a", "association: ns1").tolerating("[0, 200000]")}},
+		"a measurement before":    {hypothesis: steps{front}, method: steps{rate, kill, gauge("a", "errors: nodes")}},
+		"a frequent check":        {hypothesis: steps{front}, method: steps{timed}, checkedAt: []float64{2}, omits: "warning | scope"},
+		"a rare check": {
+			hypothesis: steps{front}, method: steps{timed}, checkedAt: []float64{0, 4}, code: 2, says: "never ran",
+		},
+		"a rare measurement": {hypothesis: steps{rate}, method: steps{timed}, checkedAt: []float64{0}},
+		"a rare check of a script": {
+			hypothesis: steps{front}, method: steps{deploy}, checkedAt: []float64{0}, says: "warning: The continuous",
+		},
+		"two checks of a script": {hypothesis: steps{front}, method: steps{deploy}, checkedAt: []float64{0, 1}, omits: "warning"},
+		"a program's restart":    {more: daemon, hypothesis: steps{front}, method: steps{restart}, checkedAt: []float64{0}},
 		"a node's restart": {
 			hypothesis: steps{front}, method: steps{inject("a", "cluster: restart n1").pausing(1, 1)}, checkedAt: []float64{0}, code: 2,
 		},

@@ -19,7 +19,9 @@ func TestResultsOfProbes(t *testing.T) {
 	checkStories(t, map[string]story{
 		"a status":     {method: after(front), says: "front is held: status 200", omits: "secret"},
 		"an exit code": {method: after(script), says: "script is held: exit code 0", omits: "secret"},
-		"a rate":       {method: after(rate), says: "rate is held: 0 % of the requests to nodes failed; the tolerance is 0 to 5 %\nrate = 0"},
+		"a rate": {
+			method: after(rate), says: "rate is held: 0 % of the requests to nodes failed; the tolerance is 0 to 5 %\nrate = 0",
+		},
 		"a rate that a calm start outweighs": {
 			method: after(rate), errorsDuring: 40,
 			says: `rate is held only overall | but 40 % during the step "timed" | add period: during | hold over the whole run`,
@@ -28,17 +30,27 @@ func TestResultsOfProbes(t *testing.T) {
 			method: after(gauge("a", "latency: writes max").tolerating("{type: range, range: [0, 9]}")), latency: 2 * time.Second, code: 1,
 			says: "a is deviated: the highest latency of the writes was 2.0 |  s, but the tolerance is 0 to 9 ms",
 		},
-		"a recovery":              {method: after(gauge("a", "recovery: own").tolerating("[0, 900]")), says: "normal 0 ms after the start of"},
-		"a recovery from the end": {method: after(gauge("a", "recovery: own, period: after").tolerating("[0, 900]")), says: "after the end of"},
-		"one accepted value":      {method: after(gauge("a", "errors: nodes").tolerating("0")), says: "the tolerance is exactly 0 %"},
-		"two accepted values":     {method: after(get("a", 500, "").tolerating("[200, 204]")), code: 1, says: "status 500 instead of 200 or 204"},
+		"a recovery": {
+			method: after(gauge("a", "recovery: own").tolerating("[0, 900]")), says: "normal 0 ms after the start of",
+		},
+		"a recovery from the end": {
+			method: after(gauge("a", "recovery: own, period: after").tolerating("[0, 900]")), says: "after the end of",
+		},
+		"one accepted value": {method: after(gauge("a", "errors: nodes").tolerating("0")), says: "the tolerance is exactly 0 %"},
+		"two accepted values": {
+			method: after(get("a", 500, "").tolerating("[200, 204]")), code: 1, says: "status 500 instead of 200 or 204",
+		},
 		"a long body": {
 			method: after(get("a", 200, strings.Repeat("x", 999)).tolerating("{type: regex, target: body, pattern: ok}")), code: 1,
 			says: `a is deviated: "…xxx | x" instead of regex "ok"`,
 		},
-		"no tolerance":                 {method: steps{gauge("a", "errors: nodes"), shell("probe", "b", "echo 7")}, says: "a is measured | b is measured: 7\n"},
-		"a number beside an exit code": {method: after(shell("probe", "a", "echo 7").tolerating("0")), says: "a is held: exit code 0\na = 7"},
-		"a dry probe":                  {method: steps{front.dry()}, says: "front is not checked: skipped"},
+		"no tolerance": {
+			method: steps{gauge("a", "errors: nodes"), shell("probe", "b", "echo 7")}, says: "a is measured | b is measured: 7\n",
+		},
+		"a number beside an exit code": {
+			method: after(shell("probe", "a", "echo 7").tolerating("0")), says: "a is held: exit code 0\na = 7",
+		},
+		"a dry probe": {method: steps{front.dry()}, says: "front is not checked: skipped"},
 		"a period that never begins": {
 			method: steps{kill, gauge("a", "errors: nodes, period: after").tolerating("[0, 5]")}, code: 2, says: "a is not checked",
 		},
@@ -46,9 +58,13 @@ func TestResultsOfProbes(t *testing.T) {
 			hypothesis: steps{gauge("a", "errors: nodes, period: after").tolerating("[0, 5]")}, method: one, code: 2,
 			more: "runtime: {hypothesis: {strategy: before-method-only}}", says: "a is not checked: its period had not begun",
 		},
-		"a steady reading":      {hypothesis: readings("5", "[0, 99]"), method: one, says: "a is held: 5; the tolerance is", omits: "calm"},
-		"a rising latency":      {hypothesis: readings("6 50 5", "[0, 99]"), method: one, says: "a = 50\n5 to 50, calm 5, a fall may be worse: false"},
-		"a cold start":          {hypothesis: readings("90 50 5", "[1, 99]"), method: one, says: "a = 50\n5 to 50, calm 5, a fall may be worse: true"},
+		"a steady reading": {hypothesis: readings("5", "[0, 99]"), method: one, says: "a is held: 5; the tolerance is", omits: "calm"},
+		"a rising latency": {
+			hypothesis: readings("6 50 5", "[0, 99]"), method: one, says: "a = 50\n5 to 50, calm 5, a fall may be worse: false",
+		},
+		"a cold start": {
+			hypothesis: readings("90 50 5", "[1, 99]"), method: one, says: "a = 50\n5 to 50, calm 5, a fall may be worse: true",
+		},
 		"a success rate":        {hypothesis: readings("100 60 99", "[0, 100]"), method: one, says: "a = 60\n60 to 99, calm 100"},
 		"a dip under a ceiling": {hypothesis: readings("50 5 50", "[0, 999]"), method: one, says: "a fall may be worse: true"},
 		"the first deviation": {
@@ -77,7 +93,9 @@ func TestCausesOfDeviations(t *testing.T) {
 		"a busy machine and a denial":   {method: steps{timed, denied}, cfg: busy, code: 1},
 		"a busy machine without faults": {method: misses("errors: nodes")[1:], cfg: busy, code: 1},
 		"a violation that is withdrawn": {method: steps{timed, gauge("g", "guarantee: 3")}, cfg: busy, code: 2},
-		"a violation at the end":        {hypothesis: fresh, method: steps{timed}, guarantees: violated, cfg: busy, code: 1, says: "(Deviated)"},
+		"a violation at the end": {
+			hypothesis: fresh, method: steps{timed}, guarantees: violated, cfg: busy, code: 1, says: "(Deviated)",
+		},
 		"guarantees are judged last":    {hypothesis: fresh, method: fresh, cfg: Config{Running: true}, omits: "not exercised"},
 		"fail_fast without a deviation": {method: steps{cut, front}, more: "runtime: {hypothesis: {fail_fast: true}}", code: 2},
 		"fail_fast cuts faults short": {

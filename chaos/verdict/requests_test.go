@@ -30,7 +30,9 @@ func TestFailedRequestsNeedTolerance(t *testing.T) {
 	during := tolerant("errors: own, period: during")
 	ofFirst := steps{timed, lasting, gauge("a", "errors: own, period: during timed").tolerating("[0, 5]")}
 	checkStories(t, map[string]story{
-		"no probe":               {method: steps{timed, front}, cfg: failedAt(2), code: 2, says: "(Inconclusive) | No `errors` or `latency`"},
+		"no probe": {
+			method: steps{timed, front}, cfg: failedAt(2), code: 2, says: "(Inconclusive) | No `errors` or `latency`",
+		},
 		"during the fault":       {method: during, cfg: failedAt(2), omits: "No `errors`"},
 		"before that period":     {method: append(steps{rate}, during...), cfg: failedAt(0.5), code: 2},
 		"after that period":      {method: during, cfg: failedAt(4.5), code: 2},
@@ -70,7 +72,9 @@ func TestRequestsThatEdgesCannotSee(t *testing.T) {
 	}
 	latency := gauge("a", "latency: own p50").tolerating("[0, 9000]")
 	checkStories(t, map[string]story{
-		"a gap at this edge":      {method: ofEdge, cfg: seeing(12, gap("edge2", 1, 3)), code: 2, says: "a is not checked: not measured, because"},
+		"a gap at this edge": {
+			method: ofEdge, cfg: seeing(12, gap("edge2", 1, 3)), code: 2, says: "a is not checked: not measured, because",
+		},
 		"a gap at all edges":      {method: ofEdge, cfg: seeing(12, gap("", 1, 3)), code: 2, says: "missing: The `errors`", omits: "a = "},
 		"a gap at another":        {method: ofEdge, cfg: seeing(12, gap("edge1", 1, 3)), says: "a = 0"},
 		"a gap afterwards":        {method: ofEdge, cfg: seeing(12, gap("", 6, 7))},
@@ -85,12 +89,20 @@ func TestRequestsThatEdgesCannotSee(t *testing.T) {
 		"a silent client": {
 			method: steps{lasting, rate, own}, cfg: seeing(1, coverage{}), code: 2, says: "own is not checked: not measured in full | rate is held",
 		},
-		"a stalled program":         {more: daemon, method: steps{lasting, script}, cfg: Config{Traffic: &stalled}, code: 2},
-		"a stalled background step": {method: steps{lasting, client, script}, cfg: Config{Traffic: &stalled}, code: 2, says: "scope: No request"},
-		"a stalled probe":           {method: steps{lasting, rate.background(), script}, cfg: Config{Traffic: &stalled}, omits: "scope: No req"},
-		"a paused client":           {more: daemon, method: steps{pause, own}, cfg: seeing(1, coverage{}), says: "was seen during the step"},
-		"a paused client in a gap":  {more: daemon, method: steps{pause, script}, cfg: seeing(1, gap("", 1, 7))},
-		"two clients":               {more: daemon, method: steps{lasting, client, own}, cfg: seeing(12, coverage{}), says: "cannot tell your"},
+		"a stalled program": {more: daemon, method: steps{lasting, script}, cfg: Config{Traffic: &stalled}, code: 2},
+		"a stalled background step": {
+			method: steps{lasting, client, script}, cfg: Config{Traffic: &stalled}, code: 2, says: "scope: No request",
+		},
+		"a stalled probe": {
+			method: steps{lasting, rate.background(), script}, cfg: Config{Traffic: &stalled}, omits: "scope: No req",
+		},
+		"a paused client": {
+			more: daemon, method: steps{pause, own}, cfg: seeing(1, coverage{}), says: "was seen during the step",
+		},
+		"a paused client in a gap": {more: daemon, method: steps{pause, script}, cfg: seeing(1, gap("", 1, 7))},
+		"two clients": {
+			more: daemon, method: steps{lasting, client, own}, cfg: seeing(12, coverage{}), says: "cannot tell your",
+		},
 		"a fault in the rollbacks":  {method: steps{timed, own}, rollbacks: steps{cut}, cfg: seeing(12, coverage{}), code: 2},
 		"a script in the rollbacks": {method: steps{timed, own}, rollbacks: steps{deploy}, cfg: seeing(12, coverage{})},
 		"a client outlasts the probe": {

@@ -73,7 +73,8 @@ func TestLateSnapshots(t *testing.T) {
 	}
 	poll.Until(t, "only the second edge blocks the wait", func() bool { return len(l.wait(index, 100*time.Millisecond).GetBlocking()) == 1 })
 	if early.Index() < index || late.Index() != old || faults.Hits()["1"] == 0 {
-		t.Errorf("the edges have the versions %d and %d after the hits %v, want %d and %d", early.Index(), late.Index(), faults.Hits(), index, old)
+		t.Errorf("the edges have the versions %d and %d after the hits %v, want %d and %d",
+			early.Index(), late.Index(), faults.Hits(), index, old)
 	}
 	faults.Hold()
 	l.reached(index)

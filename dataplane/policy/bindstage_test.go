@@ -12,7 +12,8 @@ func TestBindToStage(t *testing.T) {
 		"*/*": true, "*/*/*": true, "prod/*/*": true, "pr*/*/*": true,
 		"*/*/*/*": false, "prod/*/*/*": false, "*/GET/*": false, "*/*/": false, "*/*/?*": false, "*/*/*a": false, "prod/": false,
 	} {
-		doc, err := policy.Parse([]byte(`{"Statement":{"Effect":"Allow","Principal":"*","Action":"*","Resource":"execute-api:/` + pattern + `"}}`))
+		text := `{"Statement":{"Effect":"Allow","Principal":"*","Action":"*","Resource":"execute-api:/` + pattern + `"}}`
+		doc, err := policy.Parse([]byte(text))
 		if err != nil {
 			t.Fatal(err)
 		}

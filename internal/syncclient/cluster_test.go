@@ -37,12 +37,16 @@ func TestClientFollowsOneCluster(t *testing.T) {
 		version uint64
 		want    []string
 	}{
-		"its own cluster":          {original, []string{offer(original)}, 200, []string{"install 200", "no level="}},
-		"an unrelated cluster":     {original, []string{offer(unrelated)}, 200, []string{"no install", "level=WARN", "no ended:"}},
-		"the cluster of a backup":  {restoredFirst, []string{offer(original)}, 200, []string{"no install"}},
-		"an older version":         {original, []string{offer(original)}, 149, []string{"no install", "older than 150"}},
-		"a later restore":          {restoredFirst, []string{offer(restoredSecond)}, 120, []string{"rewind=true", "install 120", "another cluster"}},
-		"a refusal after that":     {original, []string{offer(restoredFirst), "refused{}"}, 0, []string{"install 0 full=true", "level=WARN"}},
+		"its own cluster":         {original, []string{offer(original)}, 200, []string{"install 200", "no level="}},
+		"an unrelated cluster":    {original, []string{offer(unrelated)}, 200, []string{"no install", "level=WARN", "no ended:"}},
+		"the cluster of a backup": {restoredFirst, []string{offer(original)}, 200, []string{"no install"}},
+		"an older version":        {original, []string{offer(original)}, 149, []string{"no install", "older than 150"}},
+		"a later restore": {
+			restoredFirst, []string{offer(restoredSecond)}, 120, []string{"rewind=true", "install 120", "another cluster"},
+		},
+		"a refusal after that": {
+			original, []string{offer(restoredFirst), "refused{}"}, 0, []string{"install 0 full=true", "level=WARN"},
+		},
 		"any other refusal":        {original, []string{offer(original), "refused{}"}, 0, []string{"no install"}},
 		"a bad version after that": {original, []string{offer(restoredFirst)}, 0, []string{"no full=true"}},
 		"an older release":         {restoredFirst, []string{"current{index:150}", "query{}"}, 200, []string{"install 200"}},

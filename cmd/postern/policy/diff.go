@@ -76,7 +76,8 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 	}
 	var gate evidence.Result
 	namesResource := options.Under != "" || options.Given != nil && options.Given.Resource != ""
-	if api := diff.DeployedAPI(oldFile.owned(), newFile.owned()); api != "" && !namesResource && options.Attachment.Kind != policy.EndpointPolicy {
+	api := diff.DeployedAPI(oldFile.owned(), newFile.owned())
+	if api != "" && !namesResource && options.Attachment.Kind != policy.EndpointPolicy {
 		cli.Fprintf(g.Stderr, "Only requests to %s are compared, because one policy seems to be deployed there; "+
 			"if it was copied from another API, name yours with --under.\n", api)
 		options.Under = api

@@ -58,7 +58,8 @@ func TestAccess(t *testing.T) {
 // The expected changes follow "Policy evaluation outcome tables" in API Gateway's guide.
 func TestWhoGainsAndLoses(t *testing.T) {
 	rule := func(effect, principal, method string) string {
-		return `{"Effect":"` + effect + `","Principal":` + principal + `,"Action":"execute-api:Invoke","Resource":"execute-api:/prod/` + method + `"}`
+		return `{"Effect":"` + effect + `","Principal":` + principal +
+			`,"Action":"execute-api:Invoke","Resource":"execute-api:/prod/` + method + `"}`
 	}
 	everyone := rule("Allow", `"*"`, "*")
 	readers := rule("Allow", `"*"`, "GET/*")

@@ -45,7 +45,9 @@ func newScene(edits ...func(*scene)) *scene {
 		},
 	}
 	for _, id := range []string{"a", "b"} {
-		s.hub.Attachments[id] = &edgev1.TransitAttachment{Id: "to-" + id, Table: "t", Subnets: []string{id + "2"}, Available: true, GroupReferences: true}
+		s.hub.Attachments[id] = &edgev1.TransitAttachment{
+			Id: "to-" + id, Table: "t", Subnets: []string{id + "2"}, Available: true, GroupReferences: true,
+		}
 	}
 	s.Strict = true
 	s.VPC = func(id string) *edgev1.VpcNetwork { return map[string]*edgev1.VpcNetwork{"a": s.a, "b": s.b}[id] }
