@@ -73,6 +73,9 @@ func apiGatewayActions(w lookup, _ string, method protoreflect.MethodDescriptor,
 	if name := routingRuleActions[string(method.Name())]; name != "" {
 		return []action{{name, []string{w.routingRuleARN(req)}}}
 	}
+	if r, ok := req.(*apigatewayv1.RejectDomainNameAccessAssociationRequest); ok {
+		return []action{{"apigateway:RejectAccessAssociation", []string{cmp.Or(r.GetDomainNameArn(), "*")}}}
+	}
 	rule := httprule.Of(method)
 	arn := partition.ARN("apigateway", w.Region, "", "")
 	// The ARNs of version 2 do not contain the version.

@@ -43,8 +43,6 @@ func (w lookup) domainActions(verb, path string, req proto.Message) []action {
 		return append([]action{{verb, []string{resource}}}, policies(r.GetPatchOperations())...)
 	case *apigatewayv1.CreateDomainNameAccessAssociationRequest:
 		return []action{{verb, []string{resource}}, {"apigateway:CreateAccessAssociation", []string{cmp.Or(r.GetDomainNameArn(), "*")}}}
-	case *apigatewayv1.RejectDomainNameAccessAssociationRequest:
-		return []action{{verb, []string{resource}}, {"apigateway:RejectAccessAssociation", []string{cmp.Or(r.GetDomainNameArn(), "*")}}}
 	case *apigatewayv1.DeleteDomainNameAccessAssociationRequest:
 		resource = own + pathOf(r.GetDomainNameAccessAssociationArn())
 	}

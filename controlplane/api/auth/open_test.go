@@ -11,6 +11,7 @@ import (
 	"github.com/posternhq/postern/controlplane/state"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
+	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
 	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -59,6 +60,7 @@ func TestPoliciesOfApplications(t *testing.T) {
 		{"a user without the permission", user, &s3v1.ListBucketsRequest{}, [4]outcome{passes, passes, fails, fails}},
 		{"a function with the permission", function, &lambdav1.ListFunctionsRequest{}, [4]outcome{}},
 		{"a function without it", function, &ec2v1.DescribeVpcsRequest{}, [4]outcome{warns, failsLoudly, failsLoudly, failsLoudly}},
+		{"a role needs no MFA for IAM", function, &iamv1.ListRolesRequest{}, [4]outcome{warns, failsLoudly, failsLoudly, failsLoudly}},
 		{"a function passes a foreign role", function, foreignRole, [4]outcome{warns, failsLoudly, fails, fails}},
 		{"Postern's own operation", function, &adminv1.GetSettingsRequest{}, [4]outcome{passes, passes, failsLoudly, failsLoudly}},
 		{"an endpoint's policy", inVPC, &lambdav1.ListFunctionsRequest{}, [4]outcome{warns, fails, warns, fails}},

@@ -78,3 +78,16 @@ func TestStaleCalls(t *testing.T) {
 		}
 	}
 }
+
+func TestStaleCallWithANewKey(t *testing.T) {
+	w := newWorld(t)
+	w.account(account)
+	before := w.store.View()
+	w.user()
+	g := w.guard()
+	g.cfg.Latest = func() *state.View { return before }
+	r := Request{Request: signedRequest(t, "AKIADEV", "secret", "", "ec2", now), Body: body("body"), Stale: true}
+	if _, _, refused := g.Authenticate(t.Context(), r); refused != nil {
+		t.Errorf("a node that lags has refused the key: %v", refused)
+	}
+}
