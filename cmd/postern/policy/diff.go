@@ -36,7 +36,7 @@ Examples:
   postern policy diff old.json new.json
   postern policy diff --exit-code --anonymous --under arn:aws:execute-api:us-west-2:123456789012:abcde12345/prod/ old.json new.json
 
-The exit code is 0 for every result. With --exit-code, it is 1 unless the policies are equal. Unless
+With --exit-code, the exit code is 1 unless the policies are equal, or 2 if evidence is missing. Unless
 --kind or a file says that the API is private, requests from the internet count too.
 
 With --live, the command counts the real requests that would be newly allowed or denied. An edge records the last 32
@@ -62,7 +62,11 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 		return err
 	}
 	old, changed := oldFile.doc, newFile.doc
-	options := diff.Options{Attachment: c.attachment(g, oldFile, newFile), Under: c.Under, Anonymous: c.Anonymous}
+	under, err := prefixOf(c.Under)
+	if err != nil {
+		return err
+	}
+	options := diff.Options{Attachment: c.attachment(g, oldFile, newFile), Under: under, Anonymous: c.Anonymous}
 	found := newMistakes(g, c.Context, old, changed)
 	if c.Context != "" {
 		text, err := readInput(g, c.Context)
@@ -82,6 +86,8 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 			"if it was copied from another API, name yours with --under.\n", api)
 		options.Under = api
 		requireOwnAPI(&gate, api, oldFile, newFile)
+	} else if !namesResource && old != nil && changed != nil && oldFile.owned().HasShortForm() != newFile.owned().HasShortForm() {
+		cli.Fprintln(g.Stderr, "Only one policy has execute-api:/, which stands for any API until you name yours with --under.")
 	}
 	result, err := diff.Compare(old, changed, options)
 	if err != nil {
@@ -100,6 +106,9 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 			adviseOnScope(g, options, result)
 		}
 		return cli.ExitCouldNot
+	}
+	if err := requireRequests(&gate, under, old, changed); err != nil {
+		return err
 	}
 	found.require(&gate)
 	return exitUnlessObserved(g, gate)

@@ -14,7 +14,7 @@ func (f policyFile) owned() diff.Owned { return diff.Owned{Document: f.doc, Owne
 // requireOwnAPI adds the requirement that the policies belong to the API with this ARN. The current policy shows that, and so does a
 // policy that AWS has returned. An ARN that first appears in an edited file may have been pasted from another API.
 func requireOwnAPI(result *evidence.Result, api string, old, changed policyFile) {
-	own := result.Require("The compared requests are those of the policy's API").Routine()
+	own := result.Require("The API of the policies is known").Routine()
 	if old.owned().HasShortForm() && old.owner == "" && changed.owner == "" && !changed.isQuoted {
 		own.Miss("Only the new policy names that API. If it is yours, add --under %s", api)
 		return
