@@ -161,6 +161,8 @@ func TestWaitsLearnOfPendingEffectsBeforeTheNextHeartbeat(t *testing.T) {
 		d.expect("no ack")
 		d.wait(pendingPoll)
 		d.expect("ack", "no pending")
+		d.wait(time.Second)
+		d.expect("ack", "no versions")
 	})
 }
 
@@ -282,8 +284,11 @@ func TestRestoreWhileTheDiskFails(t *testing.T) {
 		isBroken.Store(false)
 		d.wait(time.Minute)
 		d.say("current{}", "current{}", offer(restoredFirst))
+		d.expect("hello")
+		d.wait(time.Minute)
+		d.say("current{}", "current{}")
 		d.publish(121)
-		d.expect("the cache is written again")
+		d.expect("the cache is written again", "no hello")
 		d.say("current{}", "current{}")
 		d.expect("no hello")
 		d.start()

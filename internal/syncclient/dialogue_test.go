@@ -67,11 +67,11 @@ func converse(t *testing.T, test func(d *dialogue)) {
 // start starts or restarts the client.
 func (d *dialogue) start() {
 	d.stop()
+	d.expect()
 	var err error
 	if d.client, err = New(d.cfg); err != nil {
 		d.Fatal(err)
 	}
-	d.events = nil
 	ctx, cancel := context.WithCancel(d.Context())
 	var running sync.WaitGroup
 	running.Go(func() { d.note("ended: %v", d.client.RunAndAnnounceStop(ctx)) })
