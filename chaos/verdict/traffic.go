@@ -105,7 +105,7 @@ func (t trafficAnalysis) whyProbeIncomplete(probe *runner.Run) string {
 // whyProbeEarly returns why a probe ran too early to see all faults, or an empty string.
 func (t trafficAnalysis) whyProbeEarly(probe *runner.Run) string {
 	if why := t.describeFaultAfter(probe); why != "" && probe.PosternProvider().Step == "" {
-		return why + "; run the probe again at the end of the method, or put it into the hypothesis"
+		return why + "; run the probe again after that step, or put it into the hypothesis, which waits for steps in the background"
 	}
 	return ""
 }
