@@ -25,7 +25,7 @@ func TestCoverage(t *testing.T) {
 		"a rollback after the fault": {more: daemon, method: steps{timed}, rollbacks: steps{front}, says: later + missed + "\n"},
 		"an action after the fault":  {more: daemon, method: steps{timed, deploy.tolerating("0")}, says: later, omits: "scope"},
 		"a measurement afterwards":   {method: steps{timed, rate}, says: under, omits: "scope"},
-		"a measurement in between":   {method: steps{timed, rate, lasting}, says: some},
+		"a measurement in between":   {method: steps{timed, rate, lasting}, says: some + " | scope: The probe"},
 		"an association afterwards":  {method: steps{timed, gauge("a", "association: ns1").tolerating("[0, 200000]")}, says: later},
 		"the period of each fault":   {method: steps{timed, lasting, in("during")}, says: under},
 		"the period of one fault":    {method: steps{timed, lasting, in("during timed")}, says: some, omits: "scope"},

@@ -75,8 +75,11 @@ func TestRequestsThatEdgesCannotSee(t *testing.T) {
 		"a gap at this edge": {
 			method: ofEdge, cfg: seeing(12, gap("edge2", 1, 3)), code: 2, says: "a is not checked: not measured, because",
 		},
-		"a gap at all edges":      {method: ofEdge, cfg: seeing(12, gap("", 1, 3)), code: 2, says: "missing: The `errors`", omits: "a = "},
-		"a gap at another":        {method: ofEdge, cfg: seeing(12, gap("edge1", 1, 3)), says: "a = 0"},
+		"a gap at all edges": {method: ofEdge, cfg: seeing(12, gap("", 1, 3)), code: 2, says: "missing: The `errors`", omits: "a = "},
+		"a gap at another":   {method: ofEdge, cfg: seeing(12, gap("edge1", 1, 3)), says: "a = 0"},
+		"a probe of the first fault": {
+			method: steps{timed, gauge("a", "errors: own, period: during timed").tolerating("[0, 5]"), lasting}, cfg: seeing(12, coverage{}),
+		},
 		"a gap afterwards":        {method: ofEdge, cfg: seeing(12, gap("", 6, 7))},
 		"a gap without clients":   {method: ofEdge, cfg: Config{Traffic: new(gap("", 1, 3))}, says: "a = 0"},
 		"a probe in the gap":      {method: steps{lasting, front, rate}, cfg: seeing(12, gap("", 1, 6)), says: "rate = 0"},

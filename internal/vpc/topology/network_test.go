@@ -298,3 +298,14 @@ func TestHopsOfAConnection(t *testing.T) {
 		"a gateway":    gets("route; transit gateway; return route; transit gateway, return; "+firewalls, overGateway),
 	})
 }
+
+// A transit gateway keeps packets in their zone if it can, and otherwise prefers a zone that is up.
+func TestLandingSubnet(t *testing.T) {
+	s := newScene(overGateway, zoneIsDown)
+	s.hub.Attachments["b"].Subnets = []string{"b2", "b3"}
+	for zone, want := range map[string]string{"x": "b2", "y": "b3", "z": "b3"} {
+		if got := s.LandingSubnet(s.hub, s.b, zone); got != want {
+			t.Errorf("packets from the zone %s land in %s, want %s", zone, got, want)
+		}
+	}
+}

@@ -47,6 +47,8 @@ func TestMadeUpValues(t *testing.T) {
 	checkRows(t, connect, map[string]row{
 		"a rule's range":        gets("made-up "+KindIngress, serverHas(https(in, cidr))),
 		"a rule's first port":   gets("made-up "+KindIngress, serverHas(groupRule(in, "tcp", port, 65535, everywhere))),
+		"a rule's last port":    gets("made-up "+KindIngress, serverHas(groupRule(in, "tcp", 444, port, everywhere))),
+		"an entry's last port":  gets("made-up "+KindACL, aclEntry("b1", "deny", in, "6", 444, port, everywhere)),
 		"other rules":           gets(KindIngress, serverHas(https(out, cidr), groupRule(in, "tcp", 80, 80, cidr))),
 		"an entry may deny":     gets("made-up "+KindACL, aclEntry("b1", "deny", in, "6", port, 65535, everywhere)),
 		"an entry may allow":    gets("made-up "+KindACL, mayAllow, closed("b1", in)),
@@ -68,6 +70,10 @@ func TestUnloadedWayIn(t *testing.T) {
 		rule.ReferencedGroupInfo.UserId = new("444455556666")
 		return serverHas(rule)
 	}
+	ofPeer := https(in, "theirs")
+	ofPeer.ReferencedGroupInfo.VpcPeeringConnectionId = new("pcx-1")
+	ownRange := https(in, "10.2.0.0/16")
+	ownRange.GroupOwnerId = new("111122223333")
 	unknownPeer := func(s *scene) {
 		s.b.Peerings["pcx-1"].VpcUnknown = true
 		wayOut(s.b).DestinationCidrBlock = new(office)
@@ -84,6 +90,8 @@ func TestUnloadedWayIn(t *testing.T) {
 		"an internet gateway":      gets("", through("igw-1")),
 		"a NAT gateway":            gets("", through("nat-1")),
 		"a peer's group":           gets(office, unknownPeer, foreign(in, 443)),
+		"a peer in our account":    gets(office, unknownPeer, serverHas(ofPeer)),
+		"a range is no group":      gets("", unknownPeer, serverHas(ownRange)),
 		"a deleted peering":        gets("", unknownPeer, func(s *scene) { wayOut(s.b).State = new("blackhole") }),
 		"a group behind a gateway": gets(office, through("tgw-9"), foreign(in, 443)),
 		"a VPN has no groups":      gets("", through("vgw-1"), foreign(in, 443)),
