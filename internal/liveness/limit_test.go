@@ -31,3 +31,19 @@ func TestLimitFollowsItsSource(t *testing.T) {
 		})
 	}
 }
+
+func TestShortHeartbeatShortensOnlyElections(t *testing.T) {
+	short := Timing{HeartbeatTimeout: 100 * time.Millisecond}
+	if short.Duration(Read) != Source(nil).Duration(Read) || short.Duration(Contact) != 300*time.Millisecond {
+		t.Errorf("a read may take %v, and the contact %v", short.Duration(Read), short.Duration(Contact))
+	}
+}
+
+func TestContactDependsOnTheLeaderAndTheNearestMajority(t *testing.T) {
+	peers := []Peer{{RoundTrip: 1}, {RoundTrip: 9, IsVoter: true}, {RoundTrip: 2, IsVoter: true}, {5, true, true}}
+	for votesNeeded, want := range []time.Duration{5, 5, 5, 9, 5} {
+		if got := ContactRoundTrip(peers, votesNeeded); got != want {
+			t.Errorf("for %d votes, got %v, want %v", votesNeeded, got, want)
+		}
+	}
+}
