@@ -31,7 +31,7 @@ func TestFailedRequestsNeedTolerance(t *testing.T) {
 	ofFirst := steps{timed, lasting, gauge("a", "errors: own, period: during timed").tolerating("[0, 5]")}
 	checkStories(t, map[string]story{
 		"no probe": {
-			method: steps{timed, front}, cfg: failedAt(2), code: 2, says: "(Inconclusive) | No `errors` or `latency`",
+			method: steps{timed, front}, cfg: failedAt(2), code: 2, says: "(Inconclusive) | --accept | No `errors` or `latency`",
 		},
 		"during the fault":       {method: during, cfg: failedAt(2), omits: "No `errors`"},
 		"before that period":     {method: append(steps{rate}, during...), cfg: failedAt(0.5), code: 2},

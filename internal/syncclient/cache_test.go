@@ -385,6 +385,9 @@ func TestPartsMakeOneSnapshot(t *testing.T) {
 	if _, err := a.add(part(7, false)); err == nil {
 		t.Fatal("parts of two snapshots are none")
 	}
+	if _, err := a.add(&syncv1.Snapshot{Index: 6}); err == nil {
+		t.Fatal("a change was accepted as the end of a full snapshot")
+	}
 }
 
 // If the disk fails, the cache is deleted and the service continues. The cache

@@ -83,3 +83,13 @@ func TestTaggingPolicies(t *testing.T) {
 		t.Errorf("tags that may be set on creation: %s", refusal)
 	}
 }
+
+func TestOlderActionDoesNotOverrideADeny(t *testing.T) {
+	req, err := parseRequest(`logs.CreateLogGroup log_group_name:"g" tags{entries{key:"a"}}`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if newWorld(t).refusal(req, statement("Allow", "logs:*", "*", ""), statement("Deny", "logs:TagResource", "*", "")) == "" {
+		t.Error("logs:TagLogGroup has replaced a denied logs:TagResource")
+	}
+}
