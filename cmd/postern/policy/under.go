@@ -38,18 +38,18 @@ func requireRequests(result *evidence.Result, under string, old, changed *policy
 	calls := diff.Options{Under: under, Attachment: diff.ToAPI(true)}
 	api := diff.Options{Under: before + id + "/"}
 	switch compared := result.Require("--under selects requests that the policies decide").Routine(); {
-	case !mayApply(everything, calls):
+	case !isShownToApply(everything, calls):
 		compared.Miss("No request has an ARN that begins with %s. After the API come the stage, the method and the path.", under)
-	case !mayApply(old, api) && !mayApply(changed, api):
-		compared.Miss("No statement applies to %s. Check its region, account and ID.", api.Under)
+	case !isShownToApply(old, api) && !isShownToApply(changed, api):
+		compared.Miss("No statement was found to apply to %s. Check its region, account and ID.", api.Under)
 	default:
 		compared.Observe("")
 	}
 	return nil
 }
 
-// mayApply reports whether a statement of a policy applies to one of the selected requests, or that could not be ruled out.
-func mayApply(doc *policy.Document, o diff.Options) bool {
+// isShownToApply reports whether one of the selected requests is an example for a statement of a policy.
+func isShownToApply(doc *policy.Document, o diff.Options) bool {
 	r, err := diff.Compare(nil, doc, o)
-	return err != nil || r.NewlyAllowed != nil || r.NewlyExplicit != nil || len(r.Undecided) > 0
+	return err == nil && (r.NewlyAllowed != nil || r.NewlyExplicit != nil)
 }

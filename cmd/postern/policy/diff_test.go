@@ -1,0 +1,121 @@
+package policy
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/posternhq/postern/cmd/postern/cli"
+)
+
+const (
+	ownAPI   = "arn:aws:execute-api:eu-west-1:111122223333:k3v9x0q2ab"
+	otherAPI = "arn:aws:execute-api:eu-west-1:111122223333:zz11zz22zz"
+)
+
+// writePolicies changes to a directory with one file for each policy of the tests.
+func writePolicies(t *testing.T) {
+	t.Helper()
+	policyOf := func(effect, resource, condition string) string {
+		return fmt.Sprintf(`{"Version": "2012-10-17", "Statement": [{"Effect": %q, "Principal": "*", "Action": "execute-api:Invoke",
+			"Resource": %q, "Condition": {%s}}]}`, effect, resource, condition)
+	}
+	describedAPI := func(kind, text string) string {
+		return fmt.Sprintf(`{"id": "k3v9x0q2ab", "endpointConfiguration": {"types": [%q]}, "policy": %s}`, kind, text)
+	}
+	short := policyOf("Allow", "execute-api:/*", "")
+	own := policyOf("Allow", ownAPI+"/*", "")
+	foreign := policyOf("Allow", otherAPI+"/*", "")
+	t.Chdir(t.TempDir())
+	for name, text := range map[string]string{
+		"empty":         "",
+		"short":         short,
+		"own":           own,
+		"foreign":       foreign,
+		"quoted":        strconv.Quote(own),
+		"prod":          policyOf("Allow", "execute-api:/prod/*", ""),
+		"any":           policyOf("Allow", "*", ""),
+		"deny":          policyOf("Deny", ownAPI+"/*", ""),
+		"vpce":          policyOf("Allow", "*", `"StringEquals": {"aws:SourceVpce": "vpce-0aaaaaaaaaaaaaaa1"}`),
+		"anyvpce":       policyOf("Allow", "*", `"Null": {"aws:SourceVpce": "false"}`),
+		"undecided":     policyOf("Allow", "*", `"StringLike": {"aws:UserAgent": "a*"}, "NumericLessThan": {"aws:UserAgent": 5}`),
+		"api":           describedAPI("PRIVATE", own),
+		"apishort":      describedAPI("PRIVATE", short),
+		"apiforeign":    describedAPI("PRIVATE", foreign),
+		"apinotforeign": describedAPI("PRIVATE", strings.Replace(foreign, "Resource", "NotResource", 1)),
+		"private":       describedAPI("PRIVATE", policyOf("Allow", "*", `"Null": {"aws:SourceVpce": "false"}`)),
+		"regional":      describedAPI("REGIONAL", policyOf("Allow", "*", "")),
+		"bare":          `{"id": "k3v9x0q2ab", "createdDate": 1, "endpointConfiguration": {"types": ["PRIVATE"]}}`,
+		"request":       `{"resource": "` + otherAPI + `/prod/GET/"}`,
+	} {
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestDiffAsAGate(t *testing.T) {
+	const equal, different, inconclusive = 0, 1, 2
+	writePolicies(t)
+	for name, c := range map[string]struct {
+		command diffCmd
+		want    cli.ExitCode
+		// remark is a part of the standard error. Without a remark, an equal pair must print nothing there.
+		remark string
+	}{
+		"a deployed policy and its source": {diffCmd{Old: "own", New: "short"}, equal, "Only requests to " + ownAPI},
+		"a source and the output of AWS":   {diffCmd{Old: "short", New: "api"}, equal, "Only requests to"},
+		"a source and a quoted policy":     {diffCmd{Old: "short", New: "quoted"}, equal, "Only requests to"},
+		"the old file names the API":       {diffCmd{Old: "apishort", New: "own"}, equal, "Only requests to"},
+		"an ARN that may be pasted":        {diffCmd{Old: "short", New: "own"}, inconclusive, "Only the new policy names"},
+		"an ARN that is confirmed":         {diffCmd{Old: "short", New: "own", Under: ownAPI}, equal, ""},
+		"an ARN that was pasted":           {diffCmd{Old: "short", New: "own", Under: otherAPI}, different, "--kind private"},
+		"a request to another API":         {diffCmd{Old: "own", New: "short", Context: "request"}, different, "--authorization"},
+		"a statement for another API":      {diffCmd{Old: "apiforeign", New: "apiforeign"}, equal, "can never match"},
+		"a statement for all other APIs":   {diffCmd{Old: "apinotforeign", New: "apinotforeign"}, equal, ""},
+		"a short form at a known API":      {diffCmd{Old: "apishort", New: "apishort"}, equal, ""},
+		"an ARN at an unknown API":         {diffCmd{Old: "foreign", New: "foreign"}, equal, ""},
+		"a change of another stage":        {diffCmd{Old: "short", New: "prod", Under: ownAPI + "/prod/*/*"}, equal, ""},
+		"a change of that stage":           {diffCmd{Old: "short", New: "prod", Under: ownAPI + "/dev/*"}, different, ""},
+		"a change of some stage":           {diffCmd{Old: "short", New: "prod"}, different, "--under ARN"},
+		"a path without a method":          {diffCmd{Old: "short", New: "prod", Under: ownAPI + "/dev/a/"}, inconclusive, "No request"},
+		"an API without statements":        {diffCmd{Old: "own", New: "deny", Under: otherAPI}, inconclusive, "No statement"},
+		"an API with only a Deny":          {diffCmd{Old: "deny", New: "deny", Under: ownAPI}, equal, ""},
+		"a statement that may never apply": {diffCmd{Old: "undecided", New: "undecided", Under: ownAPI}, inconclusive, "No statement"},
+		"a first policy for an endpoint":   {diffCmd{Old: "empty", New: "vpce"}, different, "taken to be private"},
+		"a first policy without one":       {diffCmd{Old: "empty", New: "deny"}, different, "taken to be public"},
+		"a first policy of a private API":  {diffCmd{Old: "bare", New: "short"}, different, ""},
+		"an API that may be public":        {diffCmd{Old: "anyvpce", New: "any"}, different, ""},
+		"an API that is private":           {diffCmd{Old: "private", New: "any"}, equal, ""},
+		"an API that becomes public":       {diffCmd{Old: "private", New: "regional"}, different, ""},
+	} {
+		var stderr strings.Builder
+		var got cli.ExitCode
+		c.command.ExitCode = true
+		if err := c.command.Run(t.Context(), &cli.Globals{Stdout: io.Discard, Stderr: &stderr}); err != nil && !errors.As(err, &got) {
+			t.Fatalf("%s: %v", name, err)
+		}
+		mustBeSilent := c.want == equal && c.remark == ""
+		if got != c.want || !strings.Contains(stderr.String(), c.remark) || mustBeSilent && stderr.Len() > 0 {
+			t.Errorf("%s: got the exit code %d and %q, want %d and %q", name, got, &stderr, c.want, c.remark)
+		}
+	}
+}
+
+func TestPrefixOf(t *testing.T) {
+	for under, want := range map[string]string{
+		ownAPI:                 ownAPI + "/",
+		ownAPI + "/prod":       ownAPI + "/prod",
+		ownAPI + "/prod/*/*":   ownAPI + "/prod/",
+		ownAPI + "/*/GET/":     "",
+		ownAPI[:len(ownAPI)-1]: ownAPI[:len(ownAPI)-1],
+	} {
+		if got, err := prefixOf(under); got != want || (err != nil) != (want == "") {
+			t.Errorf("prefixOf(%q) = %q, %v; want %q", under, got, err, want)
+		}
+	}
+}
