@@ -93,6 +93,13 @@ func silent(from, to int64) func(int64) response {
 	}
 }
 
+func both(first, second func(int64) response) func(int64) response {
+	return func(ms int64) response {
+		a, b := first(ms), second(ms)
+		return response{extraMs: a.extraMs + b.extraMs, retries: a.retries + b.retries, fails: a.fails || b.fails}
+	}
+}
+
 func TestRecovery(t *testing.T) {
 	for _, test := range []struct {
 		name    string
@@ -113,6 +120,10 @@ func TestRecovery(t *testing.T) {
 		{"a slow third that chance hides at first", partlySlowed(6200, 10_000, 300), "4.96s"},
 		{"a hiccup during the fault", stalled(7000, 7700), "unaffected"},
 		{"two hiccups during the fault", partlySlowed(6500, 10_000, 2000), "unaffected"},
+		{"a hiccup after a slow third", both(partlySlowed(6200, 10_000, 300), stalled(14_000, 14_400)), "4.96s"},
+		{"a slowdown after slow errors", both(both(failing(0, 2000), slowed(0, 2000, 900)), slowed(5000, 8000, 150)), "3.06s"},
+		{"slow requests without earlier ones", both(silent(0, 5000), slowed(0, 20_000, 300)), "unaffected"},
+		{"a slowdown to the end", slowed(5000, 20_000, 300), "not within 14.95s"},
 		{"two requests", silent(5200, 20_000), "too few requests"},
 		{"requests only after the fault", silent(5000, 12_000), "too few requests"},
 		{"requests only late in the fault", silent(5000, 8000), "too few requests"},
@@ -223,6 +234,8 @@ func TestAnswer(t *testing.T) {
 		"Your requests slowed from 10ms to 50ms.":                             slowed(5000, 10_000, 40),
 		"10 of your 50 requests failed.":                                      everyFifth(response{fails: true}),
 		"10 of your 50 requests took longer than usual, up to 310ms.":         everyFifth(response{extraMs: 300}),
+		"Your requests kept succeeding, and the slowest took 310ms.":          slowed(7000, 7100, 300),
+		"1 of your 50 requests hung for up to 2.01s.":                         slowed(7000, 7100, 2000),
 		"The effect on your requests could not be measured.":                  silent(5000, 12_000),
 
 		"Your requests stopped for 8.01s, and 80 of 81 failed. They recovered only 3.06s after the fault.": failing(5000, 13_000),
@@ -305,6 +318,7 @@ func TestAnswerAboutAProgram(t *testing.T) {
 		{slowed(5000, 10_000, 40), false, "None of your 200 requests failed, but they slowed from 10ms to 50ms."},
 		{stalled(5000, 10_000), false, "None of your 200 requests failed, but 49 took longer than usual, up to 4.96s."},
 		{stalled(5000, 10_000), true, "None of your 200 requests failed, but up to 4.96s passed between two results."},
+		{slowed(7000, 7100, 300), false, "None of your 200 requests failed, and the slowest success took 310ms."},
 		{silent(5000, 12_000), false, "None of your 130 requests failed, but too few of them met the fault to show its effect."},
 	} {
 		summary := recordAt(history.AtClient, c.isUntimed, c.respond).Summary([]Step{step(5, 10)})
@@ -331,6 +345,7 @@ func TestAnswerCountsEachFailureOnce(t *testing.T) {
 		{12, failing(2000, 3000), `Under "a": Your requests stopped for 1.01s, and 10 of 60 failed.`},
 		{12, failing(8000, 9000), `Under "a" and "b": Your requests stopped for 1.01s, and 10 of 40 failed.`},
 		{12, failing(2000, 9000), `Under "a" and "b": Your requests stopped for 7.01s, and 70 of 100 failed.`},
+		{16, failing(8000, 14_000), `Under "a" and "b": Your requests stopped for 6.01s, and 60 of 61 failed.`},
 		{5, failing(8000, 9000), `Under "b": Your requests stopped for 1.01s, and 10 of 40 failed.`},
 		{5, failing(2000, 9000), `Under "a" and "b": Your requests stopped for 7.01s, and 70 of 100 failed.`},
 	} {
@@ -358,9 +373,12 @@ func TestAnswersAboutUnusualRuns(t *testing.T) {
 		return s
 	}
 	atClient := func(respond func(int64) response) *Set { return recordAt(history.AtClient, false, respond) }
-	slowAndFailing := func(ms int64) response {
-		return response{extraMs: slowed(5000, 10_000, 40)(ms).extraMs, fails: ms == 6050}
-	}
+	slowAndFailing := both(slowed(5000, 10_000, 40), failing(6000, 6100))
+	slowAndHanging := both(slowed(5000, 10_000, 40), slowed(5000, 5100, 3000))
+	five := []Step{step(3, 4), step(6, 7), step(9, 10), step(12, 13), step(15, 16)}
+	everyThirdSecond := func(ms int64) response { return response{fails: ms%3000 == 50} }
+	lasting := step(5, 10)
+	lasting.Cleared = time.Time{}
 	one := []Step{step(5, 10)}
 	slowdown := step(2, 12)
 	slowdown.Slows = true
@@ -369,10 +387,86 @@ func TestAnswersAboutUnusualRuns(t *testing.T) {
 		"10 of your 200 requests failed, for 910ms.": exited(atClient(failing(5000, 6000))).Summary(one),
 		"1 of your 200 requests failed, and they":    atClient(slowAndFailing).Summary(one),
 		`"" and 2 more faults`:                       record(failing(5000, 6000)).Summary(slices.Repeat(one, 5)),
-		`Under "": Your requests slowed`:             record(slowed(2000, 12_000, 40)).Summary([]Step{slowdown, step(8, 12)}),
+		"and 1 of 50 hung for up to 3.05s":           record(slowAndHanging).Summary(one),
+		"Clients noticed none of the 5 faults":       atClient(failing(0, 0)).Summary(five),
+		"The report has the effects of the later":    record(everyThirdSecond).Summary(five),
+		"10 of your 200 requests failed.":            atClient(failing(0, 1000)).Summary(nil),
+		"stopped for 14.91s, and 150 of 150 failed.": record(failing(5000, 20_000)).Summary([]Step{lasting}),
+		"stopped for 1.01s, and 10 of 150 failed.":   record(failing(5000, 6000)).Summary([]Step{lasting}),
+		"stopped for 1.91s, and 20 of 20 failed.":    record(both(failing(5000, 7000), silent(7000, 20_000))).Summary(one),
+		"1 of your 50 requests failed.":              record(both(silent(0, 5000), failing(7000, 7100))).Summary(one),
+		"They recovered only 3.06s after":            record(slowed(5000, 13_000, 150)).Summary(one),
+		"Some were still slower 9.95s after":         record(slowed(5000, 20_000, 150)).Summary(one),
+		`Under "": Your requests slowed`:             record(slowed(2000, 12_000, 300)).Summary([]Step{slowdown, step(8, 12)}),
+		`and "": Your requests slowed from 10ms`:     record(slowed(2000, 12_000, 40)).Summary([]Step{slowdown, step(8, 12)}),
 	} {
 		if got := strings.Join(summary.Answer(), " "); !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+// An edge is killed and restored, while the measured fault lasts from 5 s to 10 s.
+func TestOnlyAnOverlappingFaultHidesRequests(t *testing.T) {
+	kill := func(second int64) history.Line {
+		return history.Line{Kind: history.Fault, Key: "k", Call: second * 1e6, Value: "process edge2 kill", Members: []string{"edge2"}}
+	}
+	heal := func(key string, second int64) history.Line {
+		return history.Line{Kind: history.Healed, Key: key, Call: second * 1e6}
+	}
+	for name, c := range map[string]struct {
+		lines  []history.Line
+		target string
+		want   bool
+	}{
+		"before":             {[]history.Line{kill(1), heal("k", 2)}, "edge1", false},
+		"after":              {[]history.Line{kill(12)}, "edge1", false},
+		"until the middle":   {[]history.Line{kill(1), heal("k", 7)}, "edge1", true},
+		"another fault ends": {[]history.Line{kill(1), heal("other", 2)}, "edge1", true},
+		"a second time":      {[]history.Line{kill(1), heal("k", 2), kill(3)}, "edge1", true},
+		"a program reports":  {[]history.Line{kill(1)}, history.AtClient, false},
+	} {
+		s := recordAt(c.target, false, failing(0, 0))
+		s.Add(history.Line{Kind: history.Invoke, Target: history.Edges, ViaService: true, Outcome: history.OK})
+		for _, line := range c.lines {
+			s.Add(line)
+		}
+		summary := s.Summary([]Step{step(5, 10)})
+		if load := summary.Effects[0].Services[1]; summary.LacksUserRequests() != c.want || load.IsIncomplete || load.IsAtClient {
+			t.Errorf("%s: got %v and the built-in load %+v, want %v", name, summary.LacksUserRequests(), load, c.want)
+		}
+	}
+}
+
+func TestFaultLastsUntilItsOwnEnd(t *testing.T) {
+	s := &Set{Epoch: epoch}
+	s.Add(history.Line{Kind: history.Healed, Key: "k", Call: 2e6})
+	s.Add(history.Line{Kind: history.Fault, Key: "k", Call: 5e6})
+	s.Add(history.Line{Kind: history.Healed, Key: "other", Call: 11e6})
+	s.Add(history.Line{Kind: history.Healed, Key: "k", Call: 12e6})
+	if got := s.Faults([]Step{step(5, 10)})[0].During().To; got != 12e6 {
+		t.Errorf("the fault ends at %d µs, want 12 s", got)
+	}
+}
+
+func TestRunWithoutRequestsHasNoAnswer(t *testing.T) {
+	if summary := (&Set{Epoch: epoch}).Summary([]Step{step(2, 4), step(6, 8)}); len(summary.Answer()) > 0 || summary.LacksUserRequests() {
+		t.Errorf("got the answer %q", summary.Answer())
+	}
+}
+
+func TestOnlyTheLoadRests(t *testing.T) {
+	samples := record(silent(5000, 15_000)).Calls.SamplesOf(calls.Own)
+	for mayRest, want := range map[bool]float64{false: 5, true: 10} {
+		if got := *rateIn(calls.Window{To: Ongoing}, samples, mayRest); math.Round(got) != want {
+			t.Errorf("got %g requests per second, want %g", got, want)
+		}
+	}
+}
+
+func TestWorstReading(t *testing.T) {
+	dip, peak := Spread{Lowest: 1, Calm: 8, Highest: 9}, Spread{Lowest: 1, Calm: 2, Highest: 9}
+	if got, want := [3]float64{dip.Worst(true), dip.Worst(false), peak.Worst(true)}, [3]float64{1, 9, 9}; got != want {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }
