@@ -82,3 +82,25 @@ func TestLateSnapshots(t *testing.T) {
 		t.Errorf("after the fault, the edge has the deployment %s, want v99", got)
 	}
 }
+
+// A slow machine can only add to the delay.
+func TestLateVersionDoesNotJoinAnEarlierOne(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 1)
+	l.joined("edge-1", nil)
+	l.reached(0)
+	f, err := fault.Parse("snapshots edge-1 late 300ms")
+	if err != nil {
+		t.Fatal(err)
+	}
+	faults := l.nodes[0].faults
+	faults.Hold(fault.Leased{ID: "1", Fault: f})
+	l.commit(deployed("aaaaaaaaaa", "d1", allow))
+	poll.Until(t, "the first version is held back", func() bool { return faults.Hits()["1"] > 0 })
+	time.Sleep(f.Time / 3)
+	began := time.Now()
+	l.reached(l.commit(deployed("aaaaaaaaaa", "d2", allow)))
+	if took := time.Since(began); took < f.Time {
+		t.Errorf("the second version arrived after %v, want at least the fault's %v", took, f.Time)
+	}
+}
