@@ -158,3 +158,22 @@ func TestLogBucket(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyServedDeploymentsNeedRepair(t *testing.T) {
+	deployment := record(t, "deployment", `rest_api {policy: "{}"} resources {resource_methods {key: "GET" value {
+		method_integration {credentials: "arn:aws:iam::*:user/*"}}}}`)
+	deployment.Key.Id = "api/d1"
+	for text, want := range map[string]int{
+		`deployment_id: "d1"`: 1,
+		`deployment_id: "d2"`: 0,
+		`deployment_id: "d2" canary_settings {deployment_id: "d1"}`: 1,
+	} {
+		stage := record(t, "stage", text)
+		stage.Key.Id = "api/prod"
+		cluster := servicetest.NewCluster()
+		cluster.Put(t, deployment, stage)
+		if got := validity.OfRecord(cluster.StaleView(), deployment); len(got) != want {
+			t.Errorf("%s: got the violations %v, want %d", text, got, want)
+		}
+	}
+}
