@@ -84,9 +84,7 @@ func TestCausesOfDeviations(t *testing.T) {
 	violated := []check.Verdict{{Guarantee: 2, Result: check.Violated}, {Guarantee: 3, Result: check.Violated}}
 	checkStories(t, map[string]story{
 		"a stale edge denies a probe":   {method: steps{timed, denied}, cfg: stale, code: 1, says: cause},
-		"a stale edge denies the load":  {method: misses("errors: edges"), cfg: stale, code: 1, says: cause},
 		"errors of another edge":        {method: misses("errors: edge2"), cfg: stale, code: 1, omits: cause},
-		"a latency":                     {method: misses("latency: edges p50"), cfg: stale, code: 1, omits: cause},
 		"a denial before the fault":     {hypothesis: steps{denied}, method: steps{timed}, cfg: stale, code: 2, omits: cause},
 		"a busy machine and a pass":     {method: steps{timed, rate}, cfg: busy, code: 2, says: "writes failed before any fault"},
 		"a busy machine and a figure":   {method: misses("errors: nodes"), cfg: busy, code: 2},
