@@ -1,6 +1,7 @@
 package processes
 
 import (
+	"net"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -31,6 +32,40 @@ func TestElectionIsNoFailureOfOneNode(t *testing.T) {
 			}
 			if got := node.failsDespite(other); got != c.want {
 				t.Errorf("%s: got %v, want %v", name, got, c.want)
+			}
+		})
+	}
+}
+
+func isOpen(pipe net.Conn) bool { return pipe.SetDeadline(time.Time{}) == nil }
+
+func TestClientsLeaveOnlyForABetterNode(t *testing.T) {
+	for name, c := range map[string]struct {
+		failedChecks                                              int
+		isPaused, isLeaving, isOtherPaused, hasLeader, wantClosed bool
+	}{
+		"a node that is cut off":       {failedChecks: 2, hasLeader: true, wantClosed: true},
+		"a node that is stopping":      {failedChecks: 2, hasLeader: true, isLeaving: true},
+		"an election":                  {failedChecks: 2},
+		"a paused node in an election": {failedChecks: 2, isPaused: true, wantClosed: true},
+		"a short pause":                {failedChecks: 1, isPaused: true},
+		"all nodes are paused":         {failedChecks: 2, isPaused: true, isOtherPaused: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			running := &Process{exited: make(chan struct{})}
+			node := &member{Process: running, paused: c.isPaused, leaving: c.isLeaving}
+			other := &member{Process: running, paused: c.isOtherPaused}
+			f := newAPIBalancer(func() []*member { return []*member{node, other} }, "", "", nil, nil)
+			conn, _ := net.Pipe()
+			f.conns[node] = map[net.Conn]struct{}{conn: {}}
+			for range c.failedChecks {
+				f.recordHealth(node, time.Now(), false)
+				f.recordHealth(other, time.Now(), c.hasLeader)
+				time.Sleep(healthInterval)
+			}
+			f.closeConnsIfLost(node)
+			if isOpen(conn) == c.wantClosed {
+				t.Errorf("%s: the connection is open: %v", name, isOpen(conn))
 			}
 		})
 	}

@@ -3,6 +3,7 @@ package processes
 import (
 	"fmt"
 	"io"
+	"net"
 	"strings"
 	"testing"
 )
@@ -22,6 +23,8 @@ func TestRequestForFaultsLeavesTheNode(t *testing.T) {
 		"after a chunked body": {[]string{chunked, clearAll, "\r\n0\r\n\r\n", clearAll}, true},
 		"as a pipelined body":  {[]string{get + upload, clearAll}, false},
 		"in another protocol":  {[]string{"hello\n", clearAll}, false},
+		"in HTTP/2":            {[]string{"PRI * HTTP/2.0\r\n\r\n", clearAll}, false},
+		"after an upgrade":     {[]string{strings.Replace(get, "Host", "Upgrade", 1), clearAll}, false},
 		"with a longer path":   {[]string{get, strings.Replace(clearAll, "faults", "faults2", 1)}, false},
 	} {
 		var later []io.Reader
@@ -33,5 +36,14 @@ func TestRequestForFaultsLeavesTheNode(t *testing.T) {
 		if (request != nil) != c.isTakenOver || atNode.String()+string(request) != strings.Join(c.packets, "") {
 			t.Errorf("%s: the node got %q, and the supervisor %q", name, &atNode, request)
 		}
+	}
+}
+
+func TestConnectionOutlivesTheRelay(t *testing.T) {
+	const request = "GET /_postern/faults HTTP/1.1\r\n"
+	client, _ := net.Pipe()
+	node, _ := net.Pipe()
+	if got := relayUntilFaultRequest(client, node, []byte(request)); string(got) != request || !isOpen(client) || isOpen(node) {
+		t.Errorf("got the request %q; the client is connected: %v, the node: %v", got, isOpen(client), isOpen(node))
 	}
 }
