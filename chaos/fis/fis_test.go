@@ -105,8 +105,9 @@ func TestOutages(t *testing.T) {
 		},
 		{action: "lambda:invocation-http-integration-response", parameters: `"statusCode": "429"`, target: function, want: "function orders status 429"},
 		{
-			action: "fis:inject-api-throttle-error", parameters: `"service": "ec2", "operations": "CreateVpc, DeleteVpc", "percentage": "30"`,
-			target: tags, want: "calls ec2:CreateVpc throttle 30%; calls ec2:DeleteVpc throttle 30%",
+			action:     "fis:inject-api-throttle-error",
+			parameters: `"service": "ec2", "operations": "CreateVpc, DeleteVpc", "percentage": "30"`,
+			target:     tags, want: "calls ec2:CreateVpc throttle 30%; calls ec2:DeleteVpc throttle 30%",
 		},
 		{action: "fis:inject-api-internal-error", parameters: `"service": "ec2"`, target: tags, want: "calls ec2 status 500"},
 		{action: "fis:inject-api-unavailable-error", parameters: `"service": "ec2"`, target: tags, want: "calls ec2 status 503"},

@@ -80,7 +80,8 @@ func (e Effect) describeServices() (text string, wasNoticed bool) {
 			sentences = append(sentences, wording.Capitalized(s.Label)+" kept succeeding, but "+s.describeStaleness())
 		case s.damage.hasOutliers:
 			slowest := staleness.Duration(s.damage.slowest)
-			sentences = append(sentences, fmt.Sprintf("%s kept succeeding, and the slowest took %v.", wording.Capitalized(s.Label), slowest))
+			sentences = append(sentences,
+				fmt.Sprintf("%s kept succeeding, and the slowest took %v.", wording.Capitalized(s.Label), slowest))
 		default:
 			unaffected = append(unaffected, s.Label)
 		}

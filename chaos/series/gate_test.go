@@ -224,7 +224,8 @@ func TestGateOnARepeatedProbe(t *testing.T) {
 	} {
 		got := runsReading(t, c.tolerance, c.after).SummarizeAgainst(runsReading(t, c.tolerance, c.before), c.figure, new(5.0))
 		if shown := got.Rows[0].Cells[0].Median; got.Evidence.Status() != c.want || shown != c.shown {
-			t.Errorf("%s: got %v with the value %g (%s), want %v with %g", name, got.Evidence.Status(), shown, got.Sentence, c.want, c.shown)
+			t.Errorf("%s: got %v with the value %g (%s), want %v with %g",
+				name, got.Evidence.Status(), shown, got.Sentence, c.want, c.shown)
 		}
 	}
 }

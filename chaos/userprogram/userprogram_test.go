@@ -129,7 +129,8 @@ func TestEachLineIsOneRequest(t *testing.T) {
 	r, stop := record(t, experiment.Client{Persistent: true}, "echo ok; sleep 0.1; echo ok 20ms; echo 503; exit 1")
 	<-r.Done()
 	got := stop()
-	if len(got) != 3 || !got[0].IsUntimed || got[1].IsUntimed || got[1].Duration() != 20*time.Millisecond || got[2].Outcome != history.Failed {
+	if len(got) != 3 || !got[0].IsUntimed || got[1].IsUntimed || got[1].Duration() != 20*time.Millisecond ||
+		got[2].Outcome != history.Failed {
 		t.Fatalf("got %+v, want a success without a time, one of 20ms, and a failure", got)
 	}
 	if got[0].Duration() != 0 {

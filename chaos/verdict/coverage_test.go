@@ -63,7 +63,8 @@ func TestCoverage(t *testing.T) {
 			hypothesis: steps{front}, method: steps{lasting, get("a", 200, "")}, says: "its result: status 200.",
 		},
 		"an unjudged success": {
-			hypothesis: steps{front}, method: steps{lasting, shell("probe", "a", "echo secret")}, says: "result: exit code 0.", omits: "secret",
+			hypothesis: steps{front}, method: steps{lasting, shell("probe", "a", "echo secret")},
+			says: "result: exit code 0.", omits: "secret",
 		},
 		"an expected failure": {method: steps{lasting, smoke.tolerating("22"), deploy.dry()}, says: under, omits: "scope"},
 		"a dry hypothesis": {

@@ -58,7 +58,8 @@ func (p *Program) addEvidence(result *evidence.Result, e *experiment.Experiment,
 		result.Exclude("No request of your program reached an API at an edge.")
 	}
 	if p.AtEdges.Errors > 0 && reported.Errors == 0 {
-		result.Exclude("Your program reported no failure, but the edges returned %s. It has retried, or ignores errors, as curl does without -f.",
+		result.Exclude("Your program reported no failure, but the edges returned %s. "+
+			"It has retried, or ignores errors, as curl does without -f.",
 			wording.Counted(p.AtEdges.Errors, "error"))
 	}
 	if p.Unreported != "" {

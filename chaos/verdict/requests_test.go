@@ -78,7 +78,8 @@ func TestRequestsThatEdgesCannotSee(t *testing.T) {
 		"a gap at all edges": {method: ofEdge, cfg: seeing(12, gap("", 1, 3)), code: 2, says: "missing: The `errors`", omits: "a = "},
 		"a gap at another":   {method: ofEdge, cfg: seeing(12, gap("edge1", 1, 3)), says: "a = 0"},
 		"a probe of the first fault": {
-			method: steps{timed, gauge("a", "errors: own, period: during timed").tolerating("[0, 5]"), lasting}, cfg: seeing(12, coverage{}),
+			method: steps{timed, gauge("a", "errors: own, period: during timed").tolerating("[0, 5]"), lasting},
+			cfg:    seeing(12, coverage{}),
 		},
 		"a gap afterwards":        {method: ofEdge, cfg: seeing(12, gap("", 6, 7))},
 		"a gap without clients":   {method: ofEdge, cfg: Config{Traffic: new(gap("", 1, 3))}, says: "a = 0"},
@@ -90,7 +91,8 @@ func TestRequestsThatEdgesCannotSee(t *testing.T) {
 			says: "a is deviated", omits: "probes see your requests",
 		},
 		"a silent client": {
-			method: steps{lasting, rate, own}, cfg: seeing(1, coverage{}), code: 2, says: "own is not checked: not measured in full | rate is held",
+			method: steps{lasting, rate, own}, cfg: seeing(1, coverage{}), code: 2,
+			says: "own is not checked: not measured in full | rate is held",
 		},
 		"a stalled program": {more: daemon, method: steps{lasting, script}, cfg: Config{Traffic: &stalled}, code: 2},
 		"a stalled background step": {

@@ -149,7 +149,9 @@ func (s story) execute(t *testing.T) (*experiment.Experiment, *runner.Journal) {
 	cluster := storyCluster{healthy: healthy{clock: &fastClock{}}, story: s}
 	measures := &measure.Set{Epoch: epoch}
 	for at := int64(0); at < 20e6; at += 1e5 {
-		measures.Add(history.Line{Kind: history.UserRequest, Target: "edge1", Outcome: history.OK, Status: 200, Call: at, Return: at + 1000})
+		measures.Add(history.Line{
+			Kind: history.UserRequest, Target: "edge1", Outcome: history.OK, Status: 200, Call: at, Return: at + 1000,
+		})
 	}
 	j, err := runner.Execute(t.Context(), runner.Config{
 		Experiment: e, Cluster: cluster, Observer: cluster, Measures: measures, Sched: cluster.clock,
@@ -178,7 +180,8 @@ func (s story) applyTimes(e *experiment.Experiment, j *runner.Journal) {
 		probe := *j.SteadyStates.After.Probes[0]
 		probe.Start = runner.Time(second(at))
 		probe.End = probe.Start
-		j.SteadyStates.During = append(j.SteadyStates.During, &runner.HypothesisCheck{Met: *probe.ToleranceMet, Probes: []*runner.Run{&probe}})
+		j.SteadyStates.During = append(j.SteadyStates.During,
+			&runner.HypothesisCheck{Met: *probe.ToleranceMet, Probes: []*runner.Run{&probe}})
 	}
 }
 
@@ -225,7 +228,8 @@ func render(o Outcome) string {
 			fmt.Fprintf(&b, "%s = %g\n", p.Name, *p.Value)
 		}
 		if p.Spread != nil {
-			fmt.Fprintf(&b, "%g to %g, calm %g, a fall may be worse: %t\n", p.Spread.Lowest, p.Spread.Highest, p.Spread.Calm, p.MayFallBeWorse)
+			fmt.Fprintf(&b, "%g to %g, calm %g, a fall may be worse: %t\n",
+				p.Spread.Lowest, p.Spread.Highest, p.Spread.Calm, p.MayFallBeWorse)
 		}
 	}
 	return b.String()

@@ -71,7 +71,9 @@ func TestLateSnapshots(t *testing.T) {
 	for i := range 100 {
 		index = l.commit(deployed("aaaaaaaaaa", fmt.Sprint("v", i), allow))
 	}
-	poll.Until(t, "only the second edge blocks the wait", func() bool { return len(l.wait(index, 100*time.Millisecond).GetBlocking()) == 1 })
+	poll.Until(t, "only the second edge blocks the wait", func() bool {
+		return len(l.wait(index, 100*time.Millisecond).GetBlocking()) == 1
+	})
 	if early.Index() < index || late.Index() != old || faults.Hits()["1"] == 0 {
 		t.Errorf("the edges have the versions %d and %d after the hits %v, want %d and %d",
 			early.Index(), late.Index(), faults.Hits(), index, old)

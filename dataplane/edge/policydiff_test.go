@@ -23,8 +23,10 @@ func editedPolicies(r *rand.Rand, addressKey string) (texts [2]string) {
 	choices := [][]string{
 		{`"Effect":"Allow"`, `"Effect":"Allow"`, `"Effect":"Deny"`},
 		{
-			`"Principal":"*"`, `"Principal":{"AWS":"*"}`, `"Principal":{"AWS":"` + account + `"}`, `"Principal":{"AWS":"` + otherAccount + `"}`,
-			`"Principal":{"AWS":"arn:aws:iam::` + account + `:user/bob"}`, `"Principal":{"AWS":"arn:aws:iam::` + account + `:role/path/dev"}`,
+			`"Principal":"*"`, `"Principal":{"AWS":"*"}`, `"Principal":{"AWS":"` + account + `"}`,
+			`"Principal":{"AWS":"` + otherAccount + `"}`,
+			`"Principal":{"AWS":"arn:aws:iam::` + account + `:user/bob"}`,
+			`"Principal":{"AWS":"arn:aws:iam::` + account + `:role/path/dev"}`,
 		},
 		{`"Action":"execute-api:Invoke"`, `"Action":"execute-api:*"`},
 		{
@@ -33,7 +35,8 @@ func editedPolicies(r *rand.Rand, addressKey string) (texts [2]string) {
 		},
 		{
 			`"Sid":""`, `"Condition":{"Bool":{"aws:SecureTransport":"true"}}`,
-			`"Condition":{"IpAddress":{"` + addressKey + `":"10.61.0.50"}}`, `"Condition":{"NotIpAddress":{"` + addressKey + `":"10.61.0.50"}}`,
+			`"Condition":{"IpAddress":{"` + addressKey + `":"10.61.0.50"}}`,
+			`"Condition":{"NotIpAddress":{"` + addressKey + `":"10.61.0.50"}}`,
 		},
 	}
 	draw := func(element int) string { return choices[element][r.IntN(len(choices[element]))] }
@@ -151,7 +154,8 @@ func TestPolicyDiffAgreesWithEdge(t *testing.T) {
 			r, err := diff.Compare(documents[0], documents[1], options)
 			hasLoss := r.NewlyDenied != nil || r.NewlyExplicit != nil
 			if err != nil || r.MayGain() != gains || hasLoss != loses || (r.Verdict == diff.Equal) == (gains || loses) {
-				t.Fatalf("%s, seed %d: the edge shows gains: %v, and losses: %v\n%s\n%v%v", authorization, seed, gains, loses, texts, r, err)
+				t.Fatalf("%s, seed %d: the edge shows gains: %v, and losses: %v\n%s\n%v%v",
+					authorization, seed, gains, loses, texts, r, err)
 			}
 			verdicts[r.Verdict]++
 		}

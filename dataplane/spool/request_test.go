@@ -42,7 +42,8 @@ func TestReceivedBodyCanBeUsedInEveryWay(t *testing.T) {
 			}
 			var out http.Request
 			body.AttachTo(&out)
-			if out.ContentLength != int64(size) || (out.Body == http.NoBody) != (size == 0) || (out.GetBody == nil) != (r.ContentLength == 0) {
+			if out.ContentLength != int64(size) || (out.Body == http.NoBody) != (size == 0) ||
+				(out.GetBody == nil) != (r.ContentLength == 0) {
 				t.Errorf("%d bytes: the backend's request is %+v", size, out)
 			}
 			got, err := io.ReadAll(out.Body)

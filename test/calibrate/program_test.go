@@ -95,7 +95,8 @@ func TestCalibratePrograms(t *testing.T) {
 	l := newLab(t)
 	runIfSelected(t, "calls apigateway quotas", func(t *testing.T) {
 		// One of the 16 deployments in these four seconds may pass.
-		answer, log := l.askAbout(t, "--fault", "calls apigateway quotas", "--for", "4s", "--interval", "250ms", "--", "sh", "testdata/deploy.sh")
+		answer, log := l.askAbout(t, "--fault", "calls apigateway quotas", "--for", "4s", "--interval", "250ms",
+			"--", "sh", "testdata/deploy.sh")
 		if !strings.HasPrefix(answer, log.counts()) || log.failed < 14 || log.failed > 16 {
 			t.Errorf("the answer is %q, want about 15 failures and %q", answer, log.counts())
 		}

@@ -118,7 +118,8 @@ func (c *checkCmd) check(name string, text []byte) checkJSON {
 	problems, warnings := lockout.Validate(doc, kind, "")
 	if c.Kind == "auto" && file.kind == "" && (kindFlag{}).of(doc) == policy.IdentityPolicy {
 		// The other findings would advise to open the policy to everyone.
-		add("error", policy.Problem{Message: "Principal is missing in every statement; for the policy of a user or role, add --kind identity"})
+		add("error", policy.Problem{Message: "Principal is missing in every statement; " +
+			"for the policy of a user or role, add --kind identity"})
 		return answer
 	}
 	add("error", file.withOwnLimit(kind, problems)...)

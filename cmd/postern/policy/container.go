@@ -43,7 +43,8 @@ func findInContainer(root *document.Value) (policyText, error) {
 		return policyText{attachment: attachmentToAPI(root)}, errNoPolicy
 	case root.Get("openapi") != nil || root.Get("swagger") != nil:
 		// This is not errNoPolicy, because the API may get its policy from elsewhere.
-		return policyText{}, errors.New("this is an OpenAPI definition, not a policy, and it has no x-amazon-apigateway-policy at its top level")
+		return policyText{}, errors.New("this is an OpenAPI definition, not a policy, " +
+			"and it has no x-amazon-apigateway-policy at its top level")
 	case root.Get("service") != nil && root.Get("provider") != nil:
 		return policyText{}, errors.New("this Serverless configuration has no provider.apiGateway.resourcePolicy")
 	}

@@ -41,7 +41,8 @@ func (a *server) listFaultsAtOtherNodes(ctx context.Context, callsOf string) []*
 	for i, address := range addresses {
 		asking.Go(func() {
 			if conn, err := a.cfg.Peer(address); err == nil {
-				responses[i], _ = adminv1.NewAdminClient(conn).ListDnsFaults(ctx, &adminv1.ListDnsFaultsRequest{CallsOf: callsOf, Local: true})
+				request := &adminv1.ListDnsFaultsRequest{CallsOf: callsOf, Local: true}
+				responses[i], _ = adminv1.NewAdminClient(conn).ListDnsFaults(ctx, request)
 			}
 		})
 	}

@@ -146,7 +146,8 @@ func (r Result) String() string {
 	case r.Verdict == Unknown:
 		b.WriteString(": " + r.Reason + "\n")
 	case r.NewlyAllowed == nil && r.NewlyDenied == nil:
-		b.WriteString(": only one policy denies some requests explicitly, which decides if a Lambda authorizer or an IAM policy allows them\n")
+		b.WriteString(": only one policy denies some requests explicitly, " +
+			"which decides if a Lambda authorizer or an IAM policy allows them\n")
 	default:
 		b.WriteByte('\n')
 	}

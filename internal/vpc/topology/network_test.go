@@ -42,18 +42,19 @@ var losesHighPorts = aclEntry("a1", "deny", in, "6", 50000, 65535, everywhere)
 func TestSecurityGroups(t *testing.T) {
 	byGroup := serverHas(https(in, "client"))
 	checkRows(t, connect, map[string]row{
-		"the client's range":                       works(serverHas(https(in, "10.1.0.0/16"))),
-		"a prefix list":                            works(serverHas(https(in, "pl-private"))),
-		"another range":                            gets(KindIngress, serverHas(https(in, "10.3.0.0/16"))),
-		"lower ports":                              gets(KindIngress, serverHas(groupRule(in, "tcp", 80, 442, everywhere))),
-		"higher ports":                             gets(KindIngress, serverHas(groupRule(in, "6", 444, 8443, everywhere))),
-		"UDP":                                      gets(KindIngress, serverHas(groupRule(in, "udp", 443, 443, everywhere))),
-		"the wrong direction":                      gets(KindIngress, serverHas(https(out, everywhere))),
-		"inside a subnet too":                      gets(KindIngress, inOneSubnet, serverHas()),
-		"the client's group":                       works(inOneVPC, withoutReferences("a"), byGroup),
-		"another group":                            gets(KindIngress, inOneVPC, serverHas(https(in, "other"))),
-		"a group of a peer":                        works(overPeering, withoutReferences("a"), byGroup),
-		"a group in another region":                gets(KindIngress, withoutReferences("a"), byGroup, func(s *scene) { s.b.Region = "far" }),
+		"the client's range":  works(serverHas(https(in, "10.1.0.0/16"))),
+		"a prefix list":       works(serverHas(https(in, "pl-private"))),
+		"another range":       gets(KindIngress, serverHas(https(in, "10.3.0.0/16"))),
+		"lower ports":         gets(KindIngress, serverHas(groupRule(in, "tcp", 80, 442, everywhere))),
+		"higher ports":        gets(KindIngress, serverHas(groupRule(in, "6", 444, 8443, everywhere))),
+		"UDP":                 gets(KindIngress, serverHas(groupRule(in, "udp", 443, 443, everywhere))),
+		"the wrong direction": gets(KindIngress, serverHas(https(out, everywhere))),
+		"inside a subnet too": gets(KindIngress, inOneSubnet, serverHas()),
+		"the client's group":  works(inOneVPC, withoutReferences("a"), byGroup),
+		"another group":       gets(KindIngress, inOneVPC, serverHas(https(in, "other"))),
+		"a group of a peer":   works(overPeering, withoutReferences("a"), byGroup),
+		"a group in another region": gets(KindIngress, withoutReferences("a"),
+			byGroup, func(s *scene) { s.b.Region = "far" }),
 		"a group of a pending peer":                gets(KindIngress, withoutReferences("a"), byGroup, peeringIsPending),
 		"a group behind a gateway":                 works(overGateway, byGroup),
 		"the client's attachment lacks references": gets(KindIngress, overGateway, byGroup, withoutReferences("a")),
@@ -101,14 +102,15 @@ func TestRoutes(t *testing.T) {
 		return withRoute("a", destination, &ec2v1.Route{NatGatewayId: new("nat-1")})
 	}
 	checkRows(t, connect, map[string]row{
-		"no route":                  gets(KindRoute, withoutRoute("a")),
-		"no route back":             gets(KindBack, withoutRoute("b")),
-		"a blackhole":               gets(KindRoute, blackhole),
-		"a longer prefix wins":      gets(KindRoute, elsewhere("10.2.1.0/24")),
-		"also inside a VPC":         gets(KindRoute, inOneVPC, elsewhere("10.1.2.0/24")),
-		"a shorter prefix loses":    works(elsewhere(everywhere)),
-		"a range wins over a list":  works(elsewhere("pl-private")),
-		"a prefix list":             works(withoutRoute("a"), withRoute("a", "pl-private", &ec2v1.Route{VpcPeeringConnectionId: new("pcx-1")})),
+		"no route":                 gets(KindRoute, withoutRoute("a")),
+		"no route back":            gets(KindBack, withoutRoute("b")),
+		"a blackhole":              gets(KindRoute, blackhole),
+		"a longer prefix wins":     gets(KindRoute, elsewhere("10.2.1.0/24")),
+		"also inside a VPC":        gets(KindRoute, inOneVPC, elsewhere("10.1.2.0/24")),
+		"a shorter prefix loses":   works(elsewhere(everywhere)),
+		"a range wins over a list": works(elsewhere("pl-private")),
+		"a prefix list": works(withoutRoute("a"),
+			withRoute("a", "pl-private", &ec2v1.Route{VpcPeeringConnectionId: new("pcx-1")})),
 		"overlapping ranges":        gets(KindRoute, withRoute("a", "10.2.0.0/16", &ec2v1.Route{GatewayId: new(local)})),
 		"peering is not transitive": gets(KindRoute, func(s *scene) { s.a.Peerings["pcx-1"].Vpc = "c" }),
 
@@ -216,8 +218,9 @@ func TestAdmittedRanges(t *testing.T) {
 	}
 	byGroup := serverHas(https(in, "client"))
 	checkRows(t, admitted, map[string]row{
-		"everyone":             gets(everywhere),
-		"half of a range":      gets("11.128.0.0/9", serverHas(https(in, "11.0.0.0/8")), aclEntry("b1", "deny", in, "-1", 0, 0, "11.0.0.0/9")),
+		"everyone": gets(everywhere),
+		"half of a range": gets("11.128.0.0/9", serverHas(https(in, "11.0.0.0/8")),
+			aclEntry("b1", "deny", in, "-1", 0, 0, "11.0.0.0/9")),
 		"a peer's member":      gets("10.1.1.9/32", byGroup, func(s *scene) { s.hub = nil }),
 		"an attached member":   gets("10.1.1.9/32", byGroup, overGateway),
 		"a pending attachment": gets("", byGroup, overGateway, func(s *scene) { s.hub.Attachments["a"].Available = false }),

@@ -91,7 +91,8 @@ func Enter(ctx context.Context, g *cli.Globals, c Options, environment []string)
 	}
 	h := &Host{options: c, environment: environment, cleanups: []func(){closeConn}}
 	notice := time.AfterFunc(silentWait, func() {
-		cli.Fprintf(g.Stderr, "postern: waiting for the control plane at %s, which is slow or has no leader; see postern status\n", c.API[0])
+		cli.Fprintf(g.Stderr, "postern: waiting for the control plane at %s, which is slow or has no leader; see postern status\n",
+			c.API[0])
 	})
 	defer notice.Stop()
 	// Send the requests to the cluster concurrently, because the program waits for them.
