@@ -145,6 +145,31 @@ func TestBadAnswers(t *testing.T) {
 	}
 }
 
+// Any response shows that the backend has received the request.
+func TestBadAnswerIsNotRetried(t *testing.T) {
+	const ok = "HTTP/1.1 204 No Content\r\n\r\n"
+	p, in := proxyTo(t, newScripted(t, false, ok, "nonsense\r\n", ok).URL)
+	for _, want := range []Fault{None, Network} {
+		if _, fault, err := callBy(t.Context(), p, in, "GET"); fault != want {
+			t.Errorf("got the fault %v, %v; want %v", fault, err, want)
+		}
+	}
+}
+
+func TestIdleConnectionsAreLimited(t *testing.T) {
+	for backends, want := range map[int]int{1: maxIdlePerHost, 100: maxIdle} {
+		d := &direct{}
+		for i := range 2 * maxIdle {
+			near, _ := net.Pipe()
+			d.keep(&line{to: origin{"http", fmt.Sprint(i % backends)}, conn: newConn(near), open: func() bool { return true }})
+		}
+		if d.count != want {
+			t.Errorf("%d connections to %d backends are kept, want %d", d.count, backends, want)
+		}
+		d.CloseIdleConnections()
+	}
+}
+
 // A call ends, and its connection is closed, when the client disconnects or the call times out.
 func TestCallsEndWithTheirContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

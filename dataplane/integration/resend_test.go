@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/posternhq/postern/dataplane/mapping"
 	"github.com/posternhq/postern/dataplane/spool"
@@ -223,6 +224,9 @@ func (c *caller) call(method string, size int, header http.Header) (int, Fault, 
 	return w.Code, fault, err
 }
 
+// awaitReuseByPost lets the idle connections age, because a POST or PATCH would otherwise open a new one.
+func awaitReuseByPost() { time.Sleep(minIdle) }
+
 func TestClosedIdleConnection(t *testing.T) {
 	for _, secure := range []bool{false, true} {
 		for _, size := range []int{0, 10, 20 << 10, 256 << 10, 3 << 20} {
@@ -237,6 +241,7 @@ func TestClosedIdleConnection(t *testing.T) {
 						t.Fatalf("first call: fault %v, %v", fault, err)
 					}
 					c.network.delay()
+					awaitReuseByPost()
 					close(b.idle)
 					poll.Until(t, "the backend closes the idle connection", func() bool { return b.conns.Load() == 1 })
 					status, fault, err := c.call(method, size, nil)
@@ -263,6 +268,7 @@ func TestPostIsNotDoubled(t *testing.T) {
 				if _, fault, err := c.call("POST", size, nil); fault != None {
 					t.Fatalf("first call: fault %v, %v", fault, err)
 				}
+				awaitReuseByPost()
 				_, fault, err := c.call("POST", size, nil)
 				if fault != Network || err == nil || !strings.Contains(err.Error(), "may have processed it") {
 					t.Errorf("fault %v, %v; want Network, with the reason why it isn't sent again", fault, err)
@@ -271,6 +277,15 @@ func TestPostIsNotDoubled(t *testing.T) {
 					t.Errorf("backend received %q, want each POST once", b.requests())
 				}
 			})
+		}
+	}
+}
+
+func TestOnlyALostPostIsCalledUnrepeatable(t *testing.T) {
+	for method, want := range map[string]bool{"POST": true, "GET": false} {
+		_, fault, err := newCaller(t, newCloser(t, false, map[int]string{0: silently})).call(method, 0, nil)
+		if fault != Network || strings.Contains(err.Error(), "may have processed it") != want {
+			t.Errorf("%s on a new connection: fault %v, %v", method, fault, err)
 		}
 	}
 }
