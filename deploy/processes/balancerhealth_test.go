@@ -2,9 +2,17 @@ package processes
 
 import (
 	"net"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/health"
+	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
+
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	"github.com/posternhq/postern/test/poll"
 )
 
 func TestElectionIsNoFailureOfOneNode(t *testing.T) {
@@ -69,4 +77,25 @@ func TestClientsLeaveOnlyForABetterNode(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestBalancerFollowsANodesHealth(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	server, status := grpc.NewServer(), health.NewServer()
+	healthv1.RegisterHealthServer(server, status)
+	status.SetServingStatus(adminv1.Admin_ServiceDesc.ServiceName, healthv1.HealthCheckResponse_NOT_SERVING)
+	node := &member{Process: &Process{API: listener.Addr().String(), exited: make(chan struct{})}}
+	f := newAPIBalancer(func() []*member { return []*member{node} }, "", "", nil, nil)
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	defer server.Stop()
+	running.Go(func() { _ = server.Serve(listener) })
+	running.Go(func() { f.watchHealth(t.Context()) })
+
+	poll.Until(t, "a node without a leader gets no clients", func() bool { return !f.isHealthy(node) })
+	status.Resume()
+	poll.Until(t, "the node gets clients again", func() bool { return f.isHealthy(node) })
 }
