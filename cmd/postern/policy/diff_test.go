@@ -1,6 +1,8 @@
 package policy
 
 import (
+	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -50,6 +52,7 @@ func writePolicies(t *testing.T) {
 		"private":       describedAPI("PRIVATE", policyOf("Allow", "*", `"Null": {"aws:SourceVpce": "false"}`)),
 		"regional":      describedAPI("REGIONAL", policyOf("Allow", "*", "")),
 		"bare":          `{"id": "k3v9x0q2ab", "createdDate": 1, "endpointConfiguration": {"types": ["PRIVATE"]}}`,
+		"caller":        `{"action": "execute-api:Invoke"}`,
 		"request":       `{"resource": "` + otherAPI + `/prod/GET/"}`,
 	} {
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
@@ -61,37 +64,45 @@ func writePolicies(t *testing.T) {
 func TestDiffAsAGate(t *testing.T) {
 	const equal, different, inconclusive = 0, 1, 2
 	writePolicies(t)
+	none := []string{"NONE"}
 	for name, c := range map[string]struct {
 		command diffCmd
 		want    cli.ExitCode
 		// remark is a part of the standard error. Without a remark, an equal pair must print nothing there.
 		remark string
 	}{
-		"a deployed policy and its source": {diffCmd{Old: "own", New: "short"}, equal, "Only requests to " + ownAPI},
-		"a source and the output of AWS":   {diffCmd{Old: "short", New: "api"}, equal, "Only requests to"},
-		"a source and a quoted policy":     {diffCmd{Old: "short", New: "quoted"}, equal, "Only requests to"},
-		"the old file names the API":       {diffCmd{Old: "apishort", New: "own"}, equal, "Only requests to"},
-		"an ARN that may be pasted":        {diffCmd{Old: "short", New: "own"}, inconclusive, "Only the new policy names"},
-		"an ARN that is confirmed":         {diffCmd{Old: "short", New: "own", Under: ownAPI}, equal, ""},
-		"an ARN that was pasted":           {diffCmd{Old: "short", New: "own", Under: otherAPI}, different, "--kind private"},
-		"a request to another API":         {diffCmd{Old: "own", New: "short", Context: "request"}, different, "--authorization"},
-		"a statement for another API":      {diffCmd{Old: "apiforeign", New: "apiforeign"}, equal, "can never match"},
-		"a statement for all other APIs":   {diffCmd{Old: "apinotforeign", New: "apinotforeign"}, equal, ""},
-		"a short form at a known API":      {diffCmd{Old: "apishort", New: "apishort"}, equal, ""},
-		"an ARN at an unknown API":         {diffCmd{Old: "foreign", New: "foreign"}, equal, ""},
-		"a change of another stage":        {diffCmd{Old: "short", New: "prod", Under: ownAPI + "/prod/*/*"}, equal, ""},
-		"a change of that stage":           {diffCmd{Old: "short", New: "prod", Under: ownAPI + "/dev/*"}, different, ""},
-		"a change of some stage":           {diffCmd{Old: "short", New: "prod"}, different, "--under ARN"},
-		"a path without a method":          {diffCmd{Old: "short", New: "prod", Under: ownAPI + "/dev/a/"}, inconclusive, "No request"},
-		"an API without statements":        {diffCmd{Old: "own", New: "deny", Under: otherAPI}, inconclusive, "No statement"},
-		"an API with only a Deny":          {diffCmd{Old: "deny", New: "deny", Under: ownAPI}, equal, ""},
-		"a statement that may never apply": {diffCmd{Old: "undecided", New: "undecided", Under: ownAPI}, inconclusive, "No statement"},
-		"a first policy for an endpoint":   {diffCmd{Old: "empty", New: "vpce"}, different, "taken to be private"},
-		"a first policy without one":       {diffCmd{Old: "empty", New: "deny"}, different, "taken to be public"},
-		"a first policy of a private API":  {diffCmd{Old: "bare", New: "short"}, different, ""},
-		"an API that may be public":        {diffCmd{Old: "anyvpce", New: "any"}, different, ""},
-		"an API that is private":           {diffCmd{Old: "private", New: "any"}, equal, ""},
-		"an API that becomes public":       {diffCmd{Old: "private", New: "regional"}, different, ""},
+		"a deployed policy and its source":   {diffCmd{Old: "own", New: "short"}, equal, "Only requests to " + ownAPI},
+		"a source and the output of AWS":     {diffCmd{Old: "short", New: "api"}, equal, "Only requests to"},
+		"a source and a quoted policy":       {diffCmd{Old: "short", New: "quoted"}, equal, "Only requests to"},
+		"the old file names the API":         {diffCmd{Old: "apishort", New: "own"}, equal, "Only requests to"},
+		"an ARN that may be pasted":          {diffCmd{Old: "short", New: "own"}, inconclusive, "Only the new policy names"},
+		"an ARN that is confirmed":           {diffCmd{Old: "short", New: "own", Under: ownAPI}, equal, ""},
+		"an ARN that was pasted":             {diffCmd{Old: "short", New: "own", Under: otherAPI}, different, "--kind private"},
+		"a request to another API":           {diffCmd{Old: "own", New: "short", Context: "request"}, different, "--authorization"},
+		"a statement for another API":        {diffCmd{Old: "apiforeign", New: "apiforeign"}, equal, "can never match"},
+		"a statement for all other APIs":     {diffCmd{Old: "apinotforeign", New: "apinotforeign"}, equal, ""},
+		"a short form at a known API":        {diffCmd{Old: "apishort", New: "apishort"}, equal, ""},
+		"an ARN at an unknown API":           {diffCmd{Old: "foreign", New: "foreign"}, equal, ""},
+		"a context without a resource":       {diffCmd{Old: "own", New: "short", Context: "caller"}, equal, "Only requests to"},
+		"an endpoint serves all APIs":        {diffCmd{Old: "any", New: "api", kindFlag: kindFlag{"endpoint"}}, different, ""},
+		"a stage that stays closed":          {diffCmd{Old: "bare", New: "prod", Under: ownAPI + "/dev/", Authorization: none}, equal, ""},
+		"a stage that was closed":            {diffCmd{Old: "prod", New: "bare", Under: ownAPI + "/dev/", Authorization: none}, equal, ""},
+		"a statement for the own API":        {diffCmd{Old: "api", New: "api", Under: ownAPI}, equal, ""},
+		"a change of another stage":          {diffCmd{Old: "short", New: "prod", Under: ownAPI + "/prod/*/*"}, equal, ""},
+		"a change of that stage":             {diffCmd{Old: "short", New: "prod", Under: ownAPI + "/dev/*"}, different, ""},
+		"a change of some stage":             {diffCmd{Old: "short", New: "prod"}, different, "--under ARN"},
+		"a path without a method":            {diffCmd{Old: "short", New: "prod", Under: ownAPI + "/dev/a/"}, inconclusive, "No request"},
+		"an API without statements":          {diffCmd{Old: "own", New: "deny", Under: otherAPI}, inconclusive, "No statement"},
+		"an API with only a Deny":            {diffCmd{Old: "deny", New: "deny", Under: ownAPI}, equal, ""},
+		"a statement that may never apply":   {diffCmd{Old: "undecided", New: "undecided", Under: ownAPI}, inconclusive, "No statement"},
+		"a first policy for an endpoint":     {diffCmd{Old: "empty", New: "vpce"}, different, "taken to be private"},
+		"a first policy without one":         {diffCmd{Old: "empty", New: "deny"}, different, "taken to be public"},
+		"a first policy of a private API":    {diffCmd{Old: "bare", New: "short"}, different, ""},
+		"an API that may be public":          {diffCmd{Old: "anyvpce", New: "any"}, different, ""},
+		"an API that is private":             {diffCmd{Old: "private", New: "any"}, equal, ""},
+		"an API that the new file describes": {diffCmd{Old: "any", New: "private"}, equal, ""},
+		"a private API and its next version": {diffCmd{Old: "private", New: "apishort"}, equal, "stands for any API"},
+		"an API that becomes public":         {diffCmd{Old: "private", New: "regional"}, different, ""},
 	} {
 		var stderr strings.Builder
 		var got cli.ExitCode
@@ -102,6 +113,25 @@ func TestDiffAsAGate(t *testing.T) {
 		mustBeSilent := c.want == equal && c.remark == ""
 		if got != c.want || !strings.Contains(stderr.String(), c.remark) || mustBeSilent && stderr.Len() > 0 {
 			t.Errorf("%s: got the exit code %d and %q, want %d and %q", name, got, &stderr, c.want, c.remark)
+		}
+	}
+}
+
+func TestDifferenceIsNoErrorWithoutExitCode(t *testing.T) {
+	writePolicies(t)
+	var stdout bytes.Buffer
+	err := (&diffCmd{Old: "short", New: "prod"}).Run(t.Context(), &cli.Globals{Output: "json", Stdout: &stdout, Stderr: io.Discard})
+	if err != nil || !json.Valid(stdout.Bytes()) {
+		t.Errorf("got %s, %v; want JSON", &stdout, err)
+	}
+}
+
+// A flag that --live ignored would make a pass seem to cover other requests than it does.
+func TestLiveDiffRefusesOtherSelections(t *testing.T) {
+	for _, c := range []diffCmd{{New: "a"}, {Context: "a"}, {Under: ownAPI}, {Anonymous: true}, {Authorization: []string{"NONE"}}} {
+		c.Live = "orders/prod"
+		if err := c.Run(t.Context(), &cli.Globals{}); !strings.Contains(fmt.Sprint(err), "give only its file") {
+			t.Errorf("%+v: got %v", c, err)
 		}
 	}
 }
