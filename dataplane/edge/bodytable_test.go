@@ -326,6 +326,29 @@ func TestWaitingBodiesCountAsMemory(t *testing.T) {
 	}
 }
 
+func TestBodiesAtTheLimits(t *testing.T) {
+	backend := httptest.NewServer(http.HandlerFunc(digestInGo))
+	defer backend.Close()
+	roomy := newBodyLab(t, backend.URL, spool.Config{})
+	full := newBodyLab(t, backend.URL, spool.Config{Memory: 1, Disk: 1, Dir: t.TempDir()})
+	for name, c := range map[string]struct {
+		lab    *bodyLab
+		upload upload
+		size   int
+		want   string
+	}{
+		"too large, although unused": {roomy, upload{kind: "mock", framing: "chunks"}, spool.MaxRequest + 1, "413"},
+		"empty, although compressed": {roomy, upload{kind: "proxy", framing: "chunks", encoding: encodingGzip}, 0, "200"},
+		"no space":                   {full, upload{kind: "proxy"}, 1 << 20, "503"},
+		"no space, but unused":       {full, upload{kind: "mock", encoding: encodingGzip}, 1 << 20, "200"},
+	} {
+		c.upload.version = 1
+		if got := c.lab.post(c.upload, strings.Repeat("x", c.size)); !strings.HasPrefix(got, c.want) {
+			t.Errorf("%s: got %q, want %s", name, got, c.want)
+		}
+	}
+}
+
 func TestBrokenUploadReachesNoBackend(t *testing.T) {
 	backend := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the backend was called") }))
 	defer backend.Close()
