@@ -2,16 +2,22 @@ package policy
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"strconv"
 	"strings"
 	"testing"
 
+	"google.golang.org/grpc"
+
 	"github.com/posternhq/postern/cmd/postern/cli"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
 const (
@@ -132,6 +138,46 @@ func TestLiveDiffRefusesOtherSelections(t *testing.T) {
 		c.Live = "orders/prod"
 		if err := c.Run(t.Context(), &cli.Globals{}); !strings.Contains(fmt.Sprint(err), "give only its file") {
 			t.Errorf("%+v: got %v", c, err)
+		}
+	}
+}
+
+// trialServer gives the same result for every policy.
+type trialServer struct {
+	adminv1.UnimplementedAdminServer
+	result *edgev1.TrialResult
+}
+
+func (s trialServer) TryPolicy(_ context.Context, req *adminv1.TryPolicyRequest) (*adminv1.TryPolicyResponse, error) {
+	if req.GetTrial().GetPolicy() == "" {
+		return nil, errors.New("the policy was not sent")
+	}
+	return &adminv1.TryPolicyResponse{Result: s.result}, nil
+}
+
+func TestLiveDiffAsAGate(t *testing.T) {
+	writePolicies(t)
+	t.Setenv("AWS_ACCESS_KEY_ID", "test")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "test")
+	for result, want := range map[*edgev1.TrialResult]error{
+		{Requests: 9}:                  nil,
+		{Requests: 9, NewlyAllowed: 1}: cli.ExitCouldNot,
+		{Requests: 9, NewlyRefused: 1}: cli.ExitCouldNot,
+		{Requests: 9, Undecided: 1}:    cli.ExitCouldNot,
+		{}:                             cli.ExitUnknown,
+	} {
+		listener, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		server := grpc.NewServer()
+		adminv1.RegisterAdminServer(server, trialServer{result: result})
+		go func() { _ = server.Serve(listener) }()
+		t.Cleanup(server.Stop)
+		c := diffCmd{Old: "short", Live: "orders/prod", ExitCode: true}
+		c.API = []string{"http://" + listener.Addr().String()}
+		if got := c.Run(t.Context(), &cli.Globals{Stdout: io.Discard, Stderr: io.Discard}); !errors.Is(got, want) {
+			t.Errorf("%v: got %v, want %v", result, got, want)
 		}
 	}
 }
