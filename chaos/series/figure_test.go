@@ -170,3 +170,13 @@ func TestWorstReadingOfSeveralFaultsCounts(t *testing.T) {
 		}
 	}
 }
+
+// A program that hangs sends few requests. A comparison must still be able to tell their failure from no failure.
+func TestErrorsOfAHangingProgramExceedTheResolution(t *testing.T) {
+	during := map[experiment.Period]measure.Figures{experiment.PeriodDuring: {Requests: 2, ErrorPercent: new(50.0)}}
+	var l readingList
+	l.addPeriod(measure.ServiceEffect{IsAtClient: true, Periods: during}, experiment.PeriodDuring, probe.Prominence)
+	if l[0].Resolution >= l[0].Value {
+		t.Errorf("%g%% of errors are within the resolution of %g%%", l[0].Value, l[0].Resolution)
+	}
+}
