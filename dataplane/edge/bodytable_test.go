@@ -147,6 +147,8 @@ func (l *bodyLab) post(u upload, encoded string) string {
 	switch u.framing {
 	case "chunks":
 		r.ContentLength = -1
+		// An empty body would be http.NoBody, which is sent without chunks.
+		r.Body = io.NopCloser(strings.NewReader(encoded))
 	case "continue":
 		r.Header.Set("Expect", "100-continue")
 	}
