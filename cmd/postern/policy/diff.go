@@ -182,7 +182,8 @@ func (c *diffCmd) live(ctx context.Context, g *cli.Globals) error {
 	if file.doc != nil {
 		text = file.doc.Text()
 	}
-	trial, err := tryPolicy(ctx, g, c.Client, c.Live, text)
+	answer, err := tryPolicy(ctx, g, c.Client, c.Live, text)
+	trial := answer.GetResult()
 	switch {
 	case err != nil || !c.ExitCode:
 		return err
@@ -190,9 +191,12 @@ func (c *diffCmd) live(ctx context.Context, g *cli.Globals) error {
 		return cli.ExitCouldNot
 	}
 	var result evidence.Result
-	if compared := result.Require("The policies are compared on real requests").Routine(); trial.GetRequests() == 0 {
+	switch compared := result.Require("The policies are compared on real requests").Routine(); {
+	case len(answer.GetUnreached()) > 0:
+		compared.Miss("The requests of an edge that did not respond are missing. See postern status, or compare two files.")
+	case trial.GetRequests() == 0:
 		compared.Miss("The edges remember no request to %s. Call the stage first, or compare two files.", c.Live)
-	} else {
+	default:
 		compared.Observe("")
 	}
 	return exitUnlessObserved(g, result)

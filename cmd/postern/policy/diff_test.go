@@ -145,26 +145,30 @@ func TestLiveDiffRefusesOtherSelections(t *testing.T) {
 // trialServer gives the same result for every policy.
 type trialServer struct {
 	adminv1.UnimplementedAdminServer
-	result *edgev1.TrialResult
+	result *adminv1.TryPolicyResponse
 }
 
 func (s trialServer) TryPolicy(_ context.Context, req *adminv1.TryPolicyRequest) (*adminv1.TryPolicyResponse, error) {
 	if req.GetTrial().GetPolicy() == "" {
 		return nil, errors.New("the policy was not sent")
 	}
-	return &adminv1.TryPolicyResponse{Result: s.result}, nil
+	return s.result, nil
 }
 
 func TestLiveDiffAsAGate(t *testing.T) {
 	writePolicies(t)
 	t.Setenv("AWS_ACCESS_KEY_ID", "test")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "test")
-	for result, want := range map[*edgev1.TrialResult]error{
-		{Requests: 9}:                  nil,
-		{Requests: 9, NewlyAllowed: 1}: cli.ExitCouldNot,
-		{Requests: 9, NewlyRefused: 1}: cli.ExitCouldNot,
-		{Requests: 9, Undecided: 1}:    cli.ExitCouldNot,
-		{}:                             cli.ExitUnknown,
+	type trial = edgev1.TrialResult
+	down := map[string]string{"edge2": "not connected"}
+	for result, want := range map[*adminv1.TryPolicyResponse]error{
+		{Result: &trial{Requests: 9}}:                                   nil,
+		{Result: &trial{Requests: 9, NewlyAllowed: 1}}:                  cli.ExitCouldNot,
+		{Result: &trial{Requests: 9, NewlyRefused: 1}}:                  cli.ExitCouldNot,
+		{Result: &trial{Requests: 9, Undecided: 1}}:                     cli.ExitCouldNot,
+		{Result: &trial{}}:                                              cli.ExitUnknown,
+		{Result: &trial{Requests: 9}, Unreached: down}:                  cli.ExitUnknown,
+		{Result: &trial{Requests: 9, NewlyRefused: 1}, Unreached: down}: cli.ExitCouldNot,
 	} {
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {

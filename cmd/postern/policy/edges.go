@@ -85,7 +85,7 @@ func changedOf(n uint32, c *edgev1.Call) changed {
 }
 
 // tryPolicy prints and returns how a policy would change the decisions on a stage's latest requests.
-func tryPolicy(ctx context.Context, g *cli.Globals, api cli.Client, of string, text []byte) (*edgev1.TrialResult, error) {
+func tryPolicy(ctx context.Context, g *cli.Globals, api cli.Client, of string, text []byte) (*adminv1.TryPolicyResponse, error) {
 	id, stage, ok := strings.Cut(of, "/")
 	if !ok || id == "" || stage == "" {
 		return nil, cli.Usagef("--live %q: must be an API and its stage with a slash between them, such as orders/prod", of)
@@ -104,7 +104,7 @@ func tryPolicy(ctx context.Context, g *cli.Globals, api cli.Client, of string, t
 			NewlyDenied: changedOf(r.GetNewlyRefused(), r.GetRefusedExample()),
 			Undecided:   changedOf(r.GetUndecided(), r.GetUndecidedExample()),
 		})
-		return r, nil
+		return answer, nil
 	}
 	cli.Fprintf(g.Stdout, "Of the latest %d requests that the edges remember:\n", r.GetRequests())
 	rows := [][]string{
@@ -119,7 +119,7 @@ func tryPolicy(ctx context.Context, g *cli.Globals, api cli.Client, of string, t
 		})
 	}
 	cli.Table(g.Stdout, rows)
-	return r, nil
+	return answer, nil
 }
 
 func exampleWords(c *edgev1.Call) string {
