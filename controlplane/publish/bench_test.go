@@ -29,7 +29,7 @@ func BenchmarkPush(b *testing.B) {
 			at.Store(1 << 62)
 			done := make(chan struct{}, 1)
 			for i := range c.edges {
-				conn, err := dial(l.nodes[0].addr)
+				conn, err := l.dial(l.nodes[0].addr)
 				if err != nil {
 					b.Fatal(err)
 				}

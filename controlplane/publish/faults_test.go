@@ -3,8 +3,10 @@ package publish_test
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/posternhq/postern/dataplane/receive"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/test/poll"
 )
@@ -85,24 +87,38 @@ func TestLateSnapshots(t *testing.T) {
 	}
 }
 
-// A slow machine can only add to the delay.
-func TestLateVersionDoesNotJoinAnEarlierOne(t *testing.T) {
-	t.Parallel()
-	l := newLab(t, 1)
-	l.joined("edge-1", nil)
-	l.reached(0)
-	f, err := fault.Parse("snapshots edge-1 late 300ms")
-	if err != nil {
-		t.Fatal(err)
-	}
-	faults := l.nodes[0].faults
-	faults.Hold(fault.Leased{ID: "1", Fault: f})
-	l.commit(deployed("aaaaaaaaaa", "d1", allow))
-	poll.Until(t, "the first version is held back", func() bool { return faults.Hits()["1"] > 0 })
-	time.Sleep(f.Time / 3)
-	began := time.Now()
-	l.reached(l.commit(deployed("aaaaaaaaaa", "d2", allow)))
-	if took := time.Since(began); took < f.Time {
-		t.Errorf("the second version arrived after %v, want at least the fault's %v", took, f.Time)
-	}
+// Under steady writes, each version arrives after the delay, and the edge's lease ages by the delay and at most a heartbeat.
+func TestLateVersionsAndLeases(t *testing.T) {
+	const delay, heartbeat, interval = 5 * time.Second, time.Second, 400 * time.Millisecond
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1, inMemory)
+		// The default clock of leases is the kernel's, which ignores virtual time.
+		boot := time.Now().Add(-time.Hour)
+		e := l.joined("edge-1", func(c *receive.Config) { c.Clock = func() time.Duration { return time.Since(boot) } })
+		l.reached(0)
+		f, err := fault.Parse(fmt.Sprint("snapshots edge-1 late ", delay))
+		if err != nil {
+			t.Fatal(err)
+		}
+		l.nodes[0].faults.Hold(fault.Leased{ID: "1", Fault: f})
+		writtenAt := map[uint64]time.Time{}
+		for i := range 50 {
+			writtenAt[l.commit(deployed("aaaaaaaaaa", fmt.Sprint("v", i), allow))] = time.Now()
+			time.Sleep(interval)
+			synctest.Wait()
+			for version, at := range writtenAt {
+				age := time.Since(at)
+				hasArrived := e.Index() >= version
+				if hasArrived != (age > delay) {
+					t.Fatalf("version %d is %v old, and the edge has version %d", version, age, e.Index())
+				}
+				if !hasArrived && e.Freshness() < age {
+					t.Fatalf("the lease is only %v old, although the edge lacks a version from %v ago", e.Freshness(), age)
+				}
+			}
+			if e.Freshness() > delay+heartbeat {
+				t.Fatalf("after %d writes, the lease is %v old, want at most %v", i+1, e.Freshness(), delay+heartbeat)
+			}
+		}
+	})
 }

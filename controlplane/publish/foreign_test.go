@@ -83,7 +83,7 @@ func (e *traveller) configure(c *receive.Config) {
 	c.Dial = func(string) (grpc.ClientConnInterface, error) {
 		e.mu.Lock()
 		defer e.mu.Unlock()
-		conn, err := dial(e.at.nodes[0].addr)
+		conn, err := e.at.dial(e.at.nodes[0].addr)
 		e.conns = append(e.conns, conn)
 		return conn, err
 	}

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
+	"google.golang.org/grpc/test/bufconn"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/publish"
@@ -84,6 +85,8 @@ type lab struct {
 	// identity holds nil for a cluster of a release without identities.
 	identity atomic.Pointer[syncv1.Cluster]
 	keyDir   string
+	// memory, if set, replaces the socket of the only node.
+	memory *bufconn.Listener
 }
 
 type node struct {
@@ -105,12 +108,18 @@ type entry struct {
 	txn   *statev1.Txn
 }
 
-func newLab(t testing.TB, nodes int) *lab {
+// inMemory lets a lab of one node run in the virtual time of testing/synctest.
+func inMemory(l *lab) { l.memory = bufconn.Listen(1 << 20) }
+
+func newLab(t testing.TB, nodes int, changes ...func(*lab)) *lab {
 	ca, err := pki.LoadOrCreateCA(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
 	l := &lab{t: t, ca: ca, record: func(*clusterv1.RecordUsageRequest) error { return nil }}
+	for _, change := range changes {
+		change(l)
+	}
 	for i := range nodes {
 		l.nodes = append(l.nodes, l.start(fmt.Sprintf("n%d", i+1)))
 	}
@@ -159,12 +168,12 @@ func (l *lab) start(id string) *node {
 	server := grpc.NewServer(grpc.MaxRecvMsgSize(64 << 20))
 	syncv1.RegisterEdgeSyncServer(server, n.pub)
 	clusterv1.RegisterPeerServer(server, peer{barrier: n.barrier})
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	listener, err := l.listen()
 	if err != nil {
 		t.Fatal(err)
 	}
 	n.addr = listener.Addr().String()
-	if n.conn, err = dial(n.addr); err != nil {
+	if n.conn, err = l.dial(n.addr); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -190,8 +199,24 @@ func (p peer) ReportPlaces(s clusterv1.Peer_ReportPlacesServer) error {
 	return p.barrier.ReportPlaces(s)
 }
 
-func dial(addr string) (*grpc.ClientConn, error) {
-	return grpc.NewClient(addr, grpc.WithTransportCredentials(insecure.NewCredentials()))
+func (l *lab) listen() (net.Listener, error) {
+	if l.memory != nil {
+		return l.memory, nil
+	}
+	return net.Listen("tcp", "127.0.0.1:0")
+}
+
+func (l *lab) dial(addr string) (*grpc.ClientConn, error) {
+	plain := grpc.WithTransportCredentials(insecure.NewCredentials())
+	if l.memory == nil {
+		return grpc.NewClient(addr, plain)
+	}
+	connect := func(ctx context.Context, _ string) (net.Conn, error) { return l.memory.DialContext(ctx) }
+	conn, err := grpc.NewClient("passthrough:///"+addr, plain, grpc.WithContextDialer(connect))
+	if err == nil {
+		l.t.Cleanup(func() { _ = conn.Close() })
+	}
+	return conn, err
 }
 
 // lead makes n the leader. If n is nil, there is no leader.
@@ -301,7 +326,7 @@ func (l *lab) edge(id string, change func(*receive.Config)) *edge {
 	close(e.pause)
 	cfg := receive.Config{
 		ID: id, AZ: "us-west-2a", Verify: l.verify(), Installer: e,
-		Dial: func(addr string) (grpc.ClientConnInterface, error) { return dial(addr) },
+		Dial: func(addr string) (grpc.ClientConnInterface, error) { return l.dial(addr) },
 	}
 	for _, n := range l.nodes {
 		cfg.Servers = append(cfg.Servers, n.addr)

@@ -512,7 +512,7 @@ func TestManualAcknowledgement(t *testing.T) {
 	places := []syncclient.Place{{ID: "dns-1/a", Kind: "authority"}, {ID: "dns-1/b", Kind: "resolver"}}
 	c, err := syncclient.New(syncclient.Config{
 		Domain: syncv1.Domain_DOMAIN_DNS, Carrier: "dns-1", Places: places, ManualAck: true, Verify: l.verify(),
-		Servers: []string{l.nodes[0].addr}, Dial: func(addr string) (grpc.ClientConnInterface, error) { return dial(addr) },
+		Servers: []string{l.nodes[0].addr}, Dial: func(addr string) (grpc.ClientConnInterface, error) { return l.dial(addr) },
 		Install: func(u delivery.Update) []delivery.Rejection { installed <- u.Index; return nil },
 	})
 	if err != nil {
@@ -561,7 +561,7 @@ func TestManualRejections(t *testing.T) {
 	c, err := syncclient.New(syncclient.Config{
 		Domain: syncv1.Domain_DOMAIN_DNS, Carrier: "dns-1", Places: []syncclient.Place{{ID: "dns-1-ns1", Kind: "authority"}, {ID: "dns-1-resolver", Kind: "resolver"}},
 		ManualAck: true, Verify: l.verify(),
-		Servers: []string{l.nodes[0].addr}, Dial: func(addr string) (grpc.ClientConnInterface, error) { return dial(addr) },
+		Servers: []string{l.nodes[0].addr}, Dial: func(addr string) (grpc.ClientConnInterface, error) { return l.dial(addr) },
 		Install: func(u delivery.Update) []delivery.Rejection { installed <- u.Index; return nil },
 	})
 	if err != nil {
