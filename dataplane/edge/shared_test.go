@@ -2,6 +2,7 @@ package edge
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -10,7 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/posternhq/postern/dataplane/authorizer"
+	"github.com/posternhq/postern/dataplane/compile"
 	"github.com/posternhq/postern/dataplane/listen"
+	"github.com/posternhq/postern/dataplane/mapping"
 	"github.com/posternhq/postern/dataplane/spool"
 	"github.com/posternhq/postern/dataplane/vpce"
 	"github.com/posternhq/postern/internal/fairshare"
@@ -81,6 +85,71 @@ func TestHungAPILeavesRoomForOthers(t *testing.T) {
 				return <-results == "200 "
 			})
 		})
+	}
+}
+
+func TestFilesOfACall(t *testing.T) {
+	for name, c := range map[string]struct {
+		integration *mapping.Integration
+		authorizer  *authorizer.Plan
+		want        int64
+	}{
+		"a mock":                      {&mapping.Integration{Type: mapping.Mock}, nil, 0},
+		"a mock behind an authorizer": {&mapping.Integration{Type: mapping.Mock}, &authorizer.Plan{}, 1},
+		"a backend":                   {&mapping.Integration{Type: mapping.HTTPProxy}, nil, 1},
+		"a VPC link":                  {&mapping.Integration{Type: mapping.HTTPProxy, Link: "link1"}, nil, 3},
+	} {
+		if got := socketsOf(&compile.Method{Integration: c.integration, Authorizer: c.authorizer}); got != c.want {
+			t.Errorf("%s takes %d files, want %d", name, got, c.want)
+		}
+	}
+}
+
+// useUpFiles takes an API's whole share of the process's files, so the test must not be parallel.
+func useUpFiles(t *testing.T, api string) {
+	// The second holder shrinks that share, so that it stays exceeded while the connections of earlier tests close.
+	for _, holder := range []string{api, "another API"} {
+		claim := fairshare.Files.Claim(holder)
+		t.Cleanup(claim.Release)
+		var shortage error
+		for shortage == nil {
+			shortage = claim.Take(1)
+		}
+	}
+}
+
+func TestRefusedUploadCannotKeepItsConnection(t *testing.T) {
+	l := newBodyLab(t, "http://127.0.0.1:1", spool.Config{})
+	conn, err := tls.Dial("tcp", l.cfg.PublicAddr, &tls.Config{RootCAs: l.pool, ServerName: publicHost})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	useUpFiles(t, publicAPI)
+	fmt.Fprintf(conn, "POST /prod/proxy HTTP/1.1\r\nHost: %s\r\nContent-Length: 9000000\r\n\r\n", publicHost)
+	poll.WithBackoff(t, "the edge ends an upload that trickles", func() bool {
+		_, err := conn.Write([]byte("x"))
+		return err != nil
+	})
+	if got := l.gauge("postern_edge_shed_total", "open_files"); got != 1 {
+		t.Errorf("the edge counts %v refusals, want 1", got)
+	}
+}
+
+// A refused client frees its file, unless other requests may share its connection.
+func TestLackOfFilesClosesOnlyHTTP1(t *testing.T) {
+	w, _ := bodyWorld("http://127.0.0.1:1")
+	e := w.edge(t)
+	useUpFiles(t, privateAPI)
+	for version, want := range map[int]string{1: "close", 2: ""} {
+		ctx := listen.WithArrival(t.Context(), func() *vpce.Arrival { return viaA })
+		r := httptest.NewRequestWithContext(ctx, "POST", "https://"+privateHost+"/prod/proxy", nil)
+		r.ProtoMajor = version
+		response := httptest.NewRecorder()
+		e.ServeHTTP(response, r)
+		if got := response.Header().Get("Connection"); response.Code != 503 || got != want {
+			t.Errorf("HTTP/%d: got %d with the Connection %q, want 503 with %q", version, response.Code, got, want)
+		}
 	}
 }
 
