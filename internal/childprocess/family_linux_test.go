@@ -8,8 +8,17 @@ import (
 	"testing"
 )
 
+// requireUnusedMarker ends a test before a broken search for the marker can kill the other processes of the machine.
+func requireUnusedMarker(t *testing.T, marker string) {
+	t.Helper()
+	if pids := processesWithVariable(marker); len(pids) > 0 {
+		t.Fatalf("an unused marker selects the processes %v", pids)
+	}
+}
+
 func TestKillReachesOtherProcessGroups(t *testing.T) {
 	p := &Family{marker: "POSTERN_EXPERIMENT_PROGRAM=" + t.TempDir()}
+	requireUnusedMarker(t, p.marker)
 	start := func() (*exec.Cmd, io.Reader) {
 		cmd := exec.CommandContext(t.Context(), "sh", "-c", "echo started; read line")
 		cmd.Env = append(cmd.Environ(), p.marker)
