@@ -19,14 +19,22 @@ import (
 // leaderlessAdmin serves only stale reads. faults holds the outage at each address.
 type leaderlessAdmin struct {
 	adminv1.AdminClient
-	faults map[string]string
+	faults     map[string]string
+	dnsProfile string
+}
+
+func refuseUnlessStale(ctx context.Context) error {
+	if md, _ := metadata.FromOutgoingContext(ctx); !slices.Contains(md.Get("x-postern-consistency"), "stale") {
+		return status.Error(codes.Unavailable, "no leader")
+	}
+	return nil
 }
 
 func (a leaderlessAdmin) CheckFlows(
 	ctx context.Context, req *adminv1.CheckFlowsRequest, _ ...grpc.CallOption,
 ) (*adminv1.CheckFlowsResponse, error) {
-	if md, _ := metadata.FromOutgoingContext(ctx); !slices.Contains(md.Get("x-postern-consistency"), "stale") {
-		return nil, status.Error(codes.Unavailable, "no leader")
+	if err := refuseUnlessStale(ctx); err != nil {
+		return nil, err
 	}
 	return &adminv1.CheckFlowsResponse{Faults: []string{a.faults[req.GetFlows()[0].GetSourceAddress()]}}, nil
 }
