@@ -40,6 +40,28 @@ func TestAgreedTime(t *testing.T) {
 	}
 }
 
+// Two such readings would otherwise form a majority for a wrong time.
+func TestUselessClockReadingsAreIgnored(t *testing.T) {
+	var old, paused peerTiming
+	old.record(time.Now(), 0)
+	paused.record(time.Now().Add(-time.Hour), time.Now().UnixNano())
+	for name, peer := range map[string]peerTiming{"a release without readings": old, "a response after a pause": paused} {
+		if got := peer.clockOffset(time.Now()); got != 0 {
+			t.Errorf("%s gives the offset %v", name, got)
+		}
+	}
+}
+
+func TestSilentPeerDoesNotExtendTheLimits(t *testing.T) {
+	table := newLinkTable(time.Second)
+	table.update("n1", func(link *peerLink) { link.timing.roundTrips = [4]time.Duration{time.Second, time.Second} })
+	responding := table.longestRoundTrip()
+	table.update("n1", func(link *peerLink) { link.unansweredSince = time.Now().Add(-time.Minute) })
+	if silent := table.longestRoundTrip(); responding != time.Second || silent != 0 {
+		t.Errorf("the round trip is %v, and %v once the peer is silent; want 1s and 0s", responding, silent)
+	}
+}
+
 func TestContactRoundTrip(t *testing.T) {
 	const near, far, silent = time.Millisecond, time.Second, time.Duration(0)
 	for name, c := range map[string]struct {
