@@ -76,6 +76,8 @@ func TestRecords(t *testing.T) {
 		{"layer_version", `compatible_runtimes: "%s"`, "nodejs12.x", "node"},
 		{"resource", `resource_methods {key: "GET" value {request_parameters {entries {key: "method.request.path.id"}}
 			method_integration {cache_key_parameters {values: "method.request.path.%s"}}}}`, "id", "name"},
+		{"resource", `resource_methods {key: "GET" value {method_integration {uri: "http://example.com:%s/"}}}`, "80", "81"},
+		{"resource", `resource_methods {key: "GET" value {method_integration {uri: "http://%s:81/"}}}`, "localhost", "example.com"},
 		{"security_group", `rules {ip_protocol: "icmp" from_port: -1 to_port: %s}`, "-1", "0"},
 		{"vpn_gateway", `amazon_side_asn: %s`, "64512", "100"},
 		{"volume", `volume_type: "gp3" size: 8 iops: %s`, "3000", "100"},
