@@ -14,7 +14,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
-	"google.golang.org/grpc/test/bufconn"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/publish"
@@ -30,6 +29,7 @@ import (
 	clusterv1 "github.com/posternhq/postern/proto/postern/cluster/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
+	"github.com/posternhq/postern/test/memnet"
 	"github.com/posternhq/postern/test/poll"
 )
 
@@ -85,8 +85,8 @@ type lab struct {
 	// identity holds nil for a cluster of a release without identities.
 	identity atomic.Pointer[syncv1.Cluster]
 	keyDir   string
-	// memory, if set, replaces the socket of the only node.
-	memory *bufconn.Listener
+	// memory, if set, replaces the nodes' sockets.
+	memory *memnet.Network
 }
 
 type node struct {
@@ -108,8 +108,8 @@ type entry struct {
 	txn   *statev1.Txn
 }
 
-// inMemory lets a lab of one node run in the virtual time of testing/synctest.
-func inMemory(l *lab) { l.memory = bufconn.Listen(1 << 20) }
+// inMemory lets a lab run in the virtual time of testing/synctest.
+func inMemory(l *lab) { l.memory = &memnet.Network{} }
 
 func newLab(t testing.TB, nodes int, changes ...func(*lab)) *lab {
 	ca, err := pki.LoadOrCreateCA(t.TempDir())
@@ -201,7 +201,7 @@ func (p peer) ReportPlaces(s clusterv1.Peer_ReportPlacesServer) error {
 
 func (l *lab) listen() (net.Listener, error) {
 	if l.memory != nil {
-		return l.memory, nil
+		return l.memory.Listen(), nil
 	}
 	return net.Listen("tcp", "127.0.0.1:0")
 }
@@ -211,8 +211,8 @@ func (l *lab) dial(addr string) (*grpc.ClientConn, error) {
 	if l.memory == nil {
 		return grpc.NewClient(addr, plain)
 	}
-	connect := func(ctx context.Context, _ string) (net.Conn, error) { return l.memory.DialContext(ctx) }
-	conn, err := grpc.NewClient("passthrough:///"+addr, plain, grpc.WithContextDialer(connect))
+	connect := func(ctx context.Context, _ string) (net.Conn, error) { return l.memory.Dial(ctx, "tcp", addr) }
+	conn, err := grpc.NewClient(addr, plain, grpc.WithContextDialer(connect))
 	if err == nil {
 		l.t.Cleanup(func() { _ = conn.Close() })
 	}
