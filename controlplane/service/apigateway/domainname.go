@@ -42,7 +42,7 @@ const (
 	accessStrict = "STRICT"
 )
 
-func errNoDomainName() error { return apierr.NotFound("Invalid domain name identifier specified") }
+func errNoDomainName() error { return apierr.NotFound(service.NoDomainName) }
 
 // domainName is a custom domain name together with its record and the View that it was read from. Each
 // write to its base path mappings or access associations also rewrites that record, so that concurrent
@@ -54,9 +54,9 @@ type domainName struct {
 }
 
 func findDomain(v *state.View, who service.Caller, name, id string) (*domainName, error) {
-	r := v.Get(who.Key(statev1.Type_TYPE_DOMAIN_NAME, routing.DomainID(name, id)))
-	if r == nil || strings.Contains(name, "+") {
-		return nil, errNoDomainName()
+	r, err := service.FindDomainName(v, who, name, id)
+	if err != nil {
+		return nil, err
 	}
 	return &domainName{DomainName: r.GetDomainName().GetDomain(), record: r, view: v}, nil
 }

@@ -149,6 +149,17 @@ func TestPrivateDomainNamesOff(t *testing.T) {
 	servicetest.WantError(t, a.mapTo("b.example.com", "", "p", ""), apierr.KindInvalid, message)
 }
 
+func TestPrivateDomainNameNeedsItsID(t *testing.T) {
+	a := newTestAPI(t)
+	a.domain("a.example.com", "PRIVATE")
+	_, err := a.GetDomainName(a.ctx, &apigatewayv1.GetDomainNameRequest{DomainName: "a.example.com"})
+	if err == nil || !strings.Contains(err.Error(), "needs its domainNameId") {
+		t.Errorf("got %v, want a hint at the ID", err)
+	}
+	_, err = a.GetDomainName(a.ctx, &apigatewayv1.GetDomainNameRequest{DomainName: "a.example"})
+	servicetest.WantError(t, err, apierr.KindNotFound, "Invalid domain name identifier specified")
+}
+
 func TestDomainNamePatches(t *testing.T) {
 	a := newTestAPI(t)
 	public, private := a.domain("a.example.com", "REGIONAL"), a.domain("a.example.com", "PRIVATE")

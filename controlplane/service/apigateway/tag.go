@@ -124,7 +124,7 @@ func findTagged(v *state.View, who service.Caller, arn string) (*statev1.Record,
 	case path[1] == "domainnames":
 		d, err := findDomain(v, who, id, "")
 		if err != nil {
-			return nil, err
+			return nil, errNoDomainName()
 		}
 		return d.record, nil
 	}

@@ -29,10 +29,13 @@ func errOnlyRegional() error {
 // findRegional returns a domain name that version 2 may change. Version 2 does not know private names.
 func findRegional(v *state.View, who service.Caller, name string) (*domainName, error) {
 	d, err := findDomain(v, who, name, "")
-	if err == nil && !isRegional(d.DomainName) {
+	switch {
+	case err != nil:
+		return nil, errNoDomainName()
+	case !isRegional(d.DomainName):
 		return nil, errOnlyRegional()
 	}
-	return d, err
+	return d, nil
 }
 
 // domainInVersion2 returns a public domain name as version 2 shows it.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -43,9 +42,9 @@ type ruleDecision = service.Decision[*apigatewayv2v1.RoutingRule]
 func errNoRule() error { return apierr.NotFound("Invalid routing rule identifier specified") }
 
 func findRuleSet(v *state.View, c service.Caller, req domainRequest) (*ruleSet, error) {
-	domain := v.Get(c.Key(statev1.Type_TYPE_DOMAIN_NAME, routing.DomainID(req.GetDomainName(), req.GetDomainNameId())))
-	if domain == nil || strings.Contains(req.GetDomainName(), "+") {
-		return nil, apierr.NotFound("Invalid domain name identifier specified")
+	domain, err := service.FindDomainName(v, c, req.GetDomainName(), req.GetDomainNameId())
+	if err != nil {
+		return nil, err
 	}
 	return &ruleSet{view: v, caller: c, domain: domain, rules: slices.Clone(routing.StoredRules(v, domain))}, nil
 }
