@@ -243,3 +243,17 @@ func TestLongListIsReached(t *testing.T) {
 		t.Errorf("got the decisions %v, want one allowed request", s.facts.Decisions)
 	}
 }
+
+func TestPrivateAPIHasNoSourceIP(t *testing.T) {
+	const office = `"Resource":"execute-api:/*","Condition":{"IpAddress":{"aws:SourceIp":"203.0.113.0/24"}}`
+	f := policyOf(t, `"Effect":"Allow",`+office, allowAll)
+	f.kind = policy.PrivateResourcePolicy
+	for _, q := range benchmarkOf(t, Config{Policies: []*Policy{f}}).subjects[0].queries {
+		if address := contextValue(q, policy.KeySourceIP); address != "" {
+			t.Errorf("a request has the address %s", address)
+		}
+	}
+	if !slices.Equal(f.unreached, []int{0}) {
+		t.Errorf("got the unreached statements %v, want the first", f.unreached)
+	}
+}

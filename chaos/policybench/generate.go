@@ -26,10 +26,12 @@ const (
 	reachBudgetPerByte = 50_000
 )
 
+const sourceIPKey = "aws:sourceip"
+
 // reach generates, for each statement of a policy, a request that the statement decides. For a long policy, it samples evenly
 // spaced statements. All requests have the values that options fix. They get past the compared policies too, where they can.
 func reach(f *Policy, options diff.Options, compared ...*Policy) (queries []*policy.Query, unreached []int, err error) {
-	search, err := newRequestSearch(f, compared, f.withoutAbsentVariables(options))
+	search, err := newRequestSearch(f, compared, f.withoutAbsentKeys(options))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -64,8 +66,21 @@ func reach(f *Policy, options diff.Options, compared ...*Policy) (queries []*pol
 	return queries, unreached, nil
 }
 
-// withoutAbsentVariables keeps a search from inventing values that no request has.
-func (f *Policy) withoutAbsentVariables(options diff.Options) diff.Options {
+// testsAbsentSourceIP reports whether the policy tests aws:SourceIp, although its requests come through a VPC endpoint and lack that key.
+func (f *Policy) testsAbsentSourceIP() bool {
+	if f.kind != policy.PrivateResourcePolicy && f.kind != policy.EndpointPolicy {
+		return false
+	}
+	for i := range f.doc.Statements() {
+		if slices.ContainsFunc(f.doc.View(i).Conditions, func(c policy.ConditionView) bool { return c.Key == sourceIPKey }) {
+			return true
+		}
+	}
+	return false
+}
+
+// withoutAbsentKeys keeps a search from inventing values that no request has.
+func (f *Policy) withoutAbsentKeys(options diff.Options) diff.Options {
 	absent := map[string]policy.Values{}
 	for i := range f.doc.Statements() {
 		for _, key := range variablesOf(f.doc, i) {
@@ -73,6 +88,9 @@ func (f *Policy) withoutAbsentVariables(options diff.Options) diff.Options {
 				absent[key] = policy.Values{}
 			}
 		}
+	}
+	if f.testsAbsentSourceIP() {
+		absent[policy.KeySourceIP.String()] = policy.Values{}
 	}
 	if len(absent) > 0 {
 		given := *cmp.Or(options.Given, &policy.Query{})
@@ -153,6 +171,9 @@ func (c *Config) generateRequests() (all []*policy.Query, err error) {
 			return nil, fmt.Errorf("%s: make requests: %w", f.name, err)
 		case len(queries) == 0 && options.Given != nil:
 			return nil, fmt.Errorf("%s: no request with the values of --bind reaches any statement; name requests with --requests", f.name)
+		case len(queries) == 0 && f.testsAbsentSourceIP():
+			return nil, fmt.Errorf("%s: no request reaches any statement, because aws:SourceIp is absent in calls through a VPC endpoint; "+
+				"use aws:VpcSourceIp", f.name)
 		case len(queries) == 0:
 			return nil, fmt.Errorf("%s: no request to an API reaches any statement; name requests with --requests", f.name)
 		}

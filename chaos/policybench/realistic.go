@@ -58,6 +58,9 @@ func (c *Config) newRealism() (*realism, error) {
 			m.noteStatement(f, i)
 		}
 	}
+	if slices.ContainsFunc(c.Policies, (*Policy).testsAbsentSourceIP) {
+		delete(m.keys, sourceIPKey)
+	}
 	return m, nil
 }
 

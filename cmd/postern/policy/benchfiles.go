@@ -67,7 +67,7 @@ func (f kindFlag) loadFiles(g *cli.Globals, names ...string) (files []*policyben
 		for _, problem := range f.problemsOf(loaded) {
 			cli.Fprintf(g.Stderr, "warning: %s: AWS would refuse this policy: %s\n", name, problem)
 		}
-		file, err := policybench.NewPolicy(name, loaded.doc, f.of(loaded.doc))
+		file, err := policybench.NewPolicy(name, loaded.doc, f.orThatOf(loaded).of(loaded.doc))
 		if err != nil {
 			return nil, err
 		}
