@@ -38,13 +38,9 @@ func (w *alignedJSON) writeString(at *document.Value, text string) {
 	w.writeAt(at, string(quoted))
 }
 
-func isTemplateFunction(v *document.Value) bool {
-	return v.Tag != "" || len(v.Fields) == 1 && (v.Fields[0].Key == "Ref" || strings.HasPrefix(v.Fields[0].Key, "Fn::"))
-}
-
 func (w *alignedJSON) writeValue(v *document.Value) (err error) {
 	switch {
-	case isTemplateFunction(v):
+	case v.CallsFunction():
 		return fmt.Errorf("line %d calls a function of a CloudFormation template: %s", v.Line, fromTemplate)
 	case v.Kind == document.Null:
 		w.writeAt(v, "null")

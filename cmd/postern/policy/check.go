@@ -27,7 +27,7 @@ Examples:
 
 The exit code is 1 if there is an error, or a warning with --strict.
 
-A file may be JSON, YAML, an OpenAPI definition, a serverless.yml, or the output of get-rest-api, describe-vpc-endpoints,
+A file may be JSON, YAML, an OpenAPI definition, a serverless.yml, or the output of get-rest-api, get-domain-name, describe-vpc-endpoints,
 get-role-policy or get-policy-version. In a quoted policy, positions refer to the text inside the quotes.`
 }
 

@@ -8,79 +8,135 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/internal/file/document"
-	"github.com/posternhq/postern/internal/pattern"
 )
 
-// findInContainer finds the policy in an OpenAPI definition, a serverless.yml or the output of the AWS CLI. For any other
-// document, it returns neither a policy nor an error.
+// container is a kind of file that holds a policy among other things.
+type container struct {
+	name    string
+	matches func(root *document.Value) bool
+	find    func(root *document.Value) (policyText, error)
+}
+
+// containers lists the kinds of files in the order in which they are tried. TestGateAgreesWithEdge needs a row for each.
+var containers = []container{
+	{"describe-vpc-endpoints", hasKey("VpcEndpoints"), func(root *document.Value) (policyText, error) {
+		return findInEndpoints(root.Get("VpcEndpoints").Items)
+	}},
+	{"serverless.yml", isServerless, findInServerless},
+	{"create-vpc-endpoint", hasKey("VpcEndpoint", "VpcEndpointId"), func(root *document.Value) (policyText, error) {
+		return findInEndpoints([]*document.Value{cmp.Or(root.Get("VpcEndpoint"), root)})
+	}},
+	{"get-domain-name", hasKey("domainNameId"), findInDomainName},
+	{"get-rest-api", isRestAPI, findInRestAPI},
+	{"OpenAPI", hasKey(policyExtension, "openapi", "swagger"), findInDefinition},
+	{"get-role-policy", hasKey("PolicyDocument"), func(root *document.Value) (policyText, error) {
+		return policyIn(root.Get("PolicyDocument"), attachment{kind: "identity", isOfRole: root.Get("RoleName") != nil})
+	}},
+	{"get-policy-version", isPolicyVersion, func(root *document.Value) (policyText, error) {
+		return policyIn(root.Get("PolicyVersion").Get("Document"), attachment{kind: "identity"})
+	}},
+}
+
+const policyExtension = "x-amazon-apigateway-policy"
+
+// hasKey returns a function that reports whether a document has one of the keys at its top level.
+func hasKey(keys ...string) func(*document.Value) bool {
+	return func(root *document.Value) bool {
+		return slices.ContainsFunc(keys, func(key string) bool { return root.Get(key) != nil })
+	}
+}
+
+// findInContainer finds the policy in one of the containers. For any other document, it returns neither a policy nor an error.
 func findInContainer(root *document.Value) (policyText, error) {
-	if endpoints := root.Get("VpcEndpoints"); endpoints != nil {
-		return findInEndpoints(endpoints.Items)
-	}
-	provider := cmp.Or(root.Get("provider"), root)
-	if statements := cmp.Or(provider.Get("apiGateway").Get("resourcePolicy"), provider.Get("resourcePolicy")); statements != nil {
-		return findInServerless(provider, statements)
-	}
-	if endpoint := cmp.Or(root.Get("VpcEndpoint"), root); endpoint.Get("VpcEndpointId") != nil {
-		return findInEndpoints([]*document.Value{endpoint})
-	}
-	for _, place := range []struct {
-		policy *document.Value
-		attachment
-	}{
-		{root.Get("policy"), attachmentToAPI(root)},
-		{root.Get("x-amazon-apigateway-policy"), attachmentToDefinition(root)},
-		{root.Get("PolicyDocument"), attachment{kind: "identity", isOfRole: root.Get("RoleName") != nil}},
-		{root.Get("PolicyVersion").Get("Document"), attachment{kind: "identity"}},
-	} {
-		if place.policy != nil {
-			found, err := embeddedPolicy(place.policy)
-			return policyText{json: found, attachment: place.attachment}, err
+	for _, c := range containers {
+		if c.matches(root) {
+			return c.find(root)
 		}
-	}
-	switch {
-	case root.Get("id") != nil && root.Get("createdDate") != nil:
-		return policyText{attachment: attachmentToAPI(root)}, errNoPolicy
-	case root.Get("openapi") != nil || root.Get("swagger") != nil:
-		// This is not errNoPolicy, because the API may get its policy from elsewhere.
-		return policyText{}, errors.New("this is an OpenAPI definition, not a policy, " +
-			"and it has no x-amazon-apigateway-policy at its top level")
-	case root.Get("service") != nil && root.Get("provider") != nil:
-		return policyText{}, errors.New("this Serverless configuration has no provider.apiGateway.resourcePolicy")
 	}
 	return policyText{}, nil
 }
 
-// kindOfAPI returns the value of --kind for an API's endpoint type, which may be nil.
-func kindOfAPI(endpointType *document.Value) string {
-	if endpointType == nil {
+// policyIn returns the policy in a value, or errNoPolicy if the value is nil.
+func policyIn(v *document.Value, at attachment) (policyText, error) {
+	if v == nil {
+		return policyText{attachment: at}, errNoPolicy
+	}
+	text, err := embeddedPolicy(v)
+	return policyText{json: text, attachment: at}, err
+}
+
+// textOf returns the text of a scalar, or an empty string if the value is nil.
+func textOf(v *document.Value) string {
+	if v == nil {
 		return ""
 	}
-	return map[string]string{"PRIVATE": "private", "REGIONAL": "resource", "EDGE": "resource"}[strings.ToUpper(endpointType.Text)]
+	return v.Text
 }
 
-func attachmentToAPI(api *document.Value) (a attachment) {
-	if id := api.Get("id"); id != nil {
-		a.owner = id.Text
+// kindsOfAPIs maps the endpoint types to values of --kind.
+var kindsOfAPIs = map[string]string{"PRIVATE": "private", "REGIONAL": "resource", "EDGE": "resource"}
+
+// endpointTypeOf returns the type in an endpoint configuration, or an empty string if there is none.
+func endpointTypeOf(configuration *document.Value) string {
+	if types := configuration.Get("types"); types != nil && len(types.Items) == 1 {
+		return strings.ToUpper(types.Items[0].Text)
 	}
-	if types := api.Get("endpointConfiguration").Get("types"); types != nil && len(types.Items) == 1 {
-		a.kind = kindOfAPI(types.Items[0])
-	}
-	return a
+	return ""
 }
 
-// attachmentToDefinition relies on only a private API having VPC endpoints.
-func attachmentToDefinition(root *document.Value) attachment {
+func isPolicyVersion(root *document.Value) bool {
+	return root.Get("PolicyVersion").Get("Document") != nil
+}
+
+func isRestAPI(root *document.Value) bool {
+	return root.Get("policy") != nil || root.Get("id") != nil && root.Get("createdDate") != nil
+}
+
+func findInRestAPI(root *document.Value) (policyText, error) {
+	return policyIn(root.Get("policy"), attachment{
+		kind:     kindsOfAPIs[endpointTypeOf(root.Get("endpointConfiguration"))],
+		owner:    textOf(root.Get("id")),
+		describe: func() description { return describeRestAPI(root) },
+	})
+}
+
+func findInDomainName(root *document.Value) (policyText, error) {
+	arn := domainOf(textOf(root.Get("domainNameArn")))
+	if arn == "" {
+		return policyText{}, errors.New("the domain name lacks its domainNameArn; pass the whole output of `aws apigateway get-domain-name`")
+	}
+	return policyIn(root.Get("policy"), attachment{kind: "private", domain: arn})
+}
+
+func findInDefinition(root *document.Value) (policyText, error) {
+	if root.Get(policyExtension) == nil {
+		// This is not errNoPolicy, because the API may get its policy from elsewhere.
+		return policyText{}, errors.New("this is an OpenAPI definition, not a policy, " +
+			"and it has no " + policyExtension + " at its top level")
+	}
+	at := attachment{describe: func() description { return describeDefinition(root) }}
+	if slices.ContainsFunc(endpointConfigurations(root), hasEndpoints) {
+		at.kind = "private"
+	}
+	return policyIn(root.Get(policyExtension), at)
+}
+
+// endpointConfigurations returns the values, each of which may be nil, in which a definition can configure its endpoints.
+func endpointConfigurations(root *document.Value) (all []*document.Value) {
 	places := []*document.Value{root}
 	if servers := root.Get("servers"); servers != nil {
 		places = append(places, servers.Items...)
 	}
 	for _, place := range places {
-		if ids := place.Get("x-amazon-apigateway-endpoint-configuration").Get("vpcEndpointIds"); ids != nil && len(ids.Items) > 0 {
-			return attachment{kind: "private"}
-		}
+		all = append(all, place.Get("x-amazon-apigateway-endpoint-configuration"))
 	}
-	return attachment{}
+	return all
+}
+
+// hasEndpoints reports whether an endpoint configuration has VPC endpoints, which only a private API can have.
+func hasEndpoints(configuration *document.Value) bool {
+	ids := configuration.Get("vpcEndpointIds")
+	return ids != nil && (len(ids.Items) > 0 || ids.CallsFunction())
 }
 
 // findInEndpoints returns the policy of the only endpoint, or of the only one for execute-api.
@@ -95,21 +151,5 @@ func findInEndpoints(all []*document.Value) (policyText, error) {
 	case chosen[0].Get("PolicyDocument").IsNull():
 		return policyText{}, errors.New("the endpoint has no PolicyDocument")
 	}
-	found, err := embeddedPolicy(chosen[0].Get("PolicyDocument"))
-	return policyText{json: found, attachment: attachment{kind: "endpoint"}}, err
-}
-
-// serverlessVariable matches the start of a value that the Serverless Framework substitutes.
-var serverlessVariable = pattern.Lazy(`\$\{((self|opt|env|param|sls|ssm|cf|file)[:(.]|aws:(accountId|region)\b)[^}"]{0,100}\}?`)
-
-// findInServerless completes a list of statements as the Serverless Framework does.
-func findInServerless(provider, statements *document.Value) (policyText, error) {
-	w := alignedJSON{line: 1, column: 1}
-	w.write(`{"Version":"2012-10-17","Statement":`)
-	err := w.writeValue(statements)
-	w.write("}")
-	if variable := serverlessVariable().Find(w.out); variable != nil {
-		err = fmt.Errorf("the policy has the variable %s; pass the output of `serverless print`", variable)
-	}
-	return policyText{json: w.out, attachment: attachment{kind: kindOfAPI(provider.Get("endpointType"))}}, err
+	return policyIn(chosen[0].Get("PolicyDocument"), attachment{kind: "endpoint"})
 }

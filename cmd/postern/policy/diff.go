@@ -36,8 +36,9 @@ Examples:
   postern policy diff old.json new.json
   postern policy diff --exit-code --anonymous --under arn:aws:execute-api:us-west-2:123456789012:abcde12345/prod/ old.json new.json
 
-With --exit-code, the exit code is 1 unless the policies are equal, or 2 if evidence is missing. Unless
---kind or a file says that the API is private, requests from the internet count too.
+With --exit-code, the exit code is 1 unless the result is equal, or 2 if evidence is missing. Unless
+--kind or a file says that the API is private, requests from the internet count too. If both files describe
+an API, its endpoint type and its methods' authorization must stay the same too.
 
 With --live, the command counts the real requests that would be newly allowed or denied. An edge records the last 32
 allowed and 32 denied requests of each stage.`
@@ -66,7 +67,7 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err != nil {
 		return err
 	}
-	options := diff.Options{Attachment: c.attachment(g, oldFile, newFile), Under: under, Anonymous: c.Anonymous}
+	options := diff.Options{Under: under, Anonymous: c.Anonymous}
 	found := newMistakes(g, c.Context, old, changed)
 	if c.Context != "" {
 		text, err := readInput(g, c.Context)
@@ -79,33 +80,38 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 		found.warn(0, found.checker.CheckPartial(options.Given))
 	}
 	var gate evidence.Result
-	namesResource := options.Under != "" || options.Given != nil && options.Given.Resource != ""
-	api := diff.DeployedAPI(oldFile.owned(), newFile.owned())
-	if api != "" && !namesResource && options.Attachment.Kind != policy.EndpointPolicy {
-		cli.Fprintf(g.Stderr, "Only requests to %s are compared, because one policy seems to be deployed there; "+
-			"if it was copied from another API, name yours with --under.\n", api)
-		options.Under = api
-		requireOwnAPI(&gate, api, oldFile, newFile)
-	} else if !namesResource && old != nil && changed != nil && oldFile.owned().HasShortForm() != newFile.owned().HasShortForm() {
-		cli.Fprintln(g.Stderr, "Only one policy has execute-api:/, which stands for any API until you name yours with --under.")
+	if domain := c.domain(oldFile, newFile); domain != "" {
+		err = selectDomain(&options, domain, oldFile, newFile)
+	} else {
+		options.Attachment = c.attachment(g, oldFile, newFile)
+		selectAPI(g, &options, &gate, oldFile, newFile)
+	}
+	if err != nil {
+		return err
 	}
 	result, err := diff.Compare(old, changed, options)
 	if err != nil {
 		return err
 	}
-	if g.Output == "json" {
-		cli.JSON(g.Stdout, result)
-	} else {
-		cli.Fprintf(g.Stdout, "%s", cli.Lines(result.String()))
-	}
+	_, isKindGiven := kinds[c.Kind]
+	rest := compareSurroundings(oldFile, newFile, isKindGiven)
+	answer := newDiffAnswer(result, diff.Subject(old, changed, options), rest)
+	answer.print(g)
 	switch {
 	case !c.ExitCode:
-		return nil
-	case result.Verdict != diff.Equal:
-		if doc := cmp.Or(old, changed); c.of(doc) != policy.IdentityPolicy && !doc.IsTrust() {
-			adviseOnScope(g, options, result)
+		for _, doubt := range rest.doubts {
+			cli.Fprintf(g.Stderr, "warning: %s\n", doubt)
 		}
+		return nil
+	case len(rest.access) > 0:
 		return cli.ExitCouldNot
+	case result.Verdict != diff.Equal:
+		doc := cmp.Or(old, changed)
+		advise(g, options, result, c.of(doc) != policy.IdentityPolicy && !doc.IsTrust())
+		return cli.ExitCouldNot
+	}
+	for _, doubt := range rest.doubts {
+		gate.Require("The rest of the files admits the same callers").Miss("%s", doubt)
 	}
 	if err := requireRequests(&gate, under, old, changed); err != nil {
 		return err
@@ -114,25 +120,53 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 	return exitUnlessObserved(g, gate)
 }
 
-// adviseOnScope names the flags that would leave out requests which the user's API never receives.
-func adviseOnScope(g *cli.Globals, o diff.Options, r diff.Result) {
-	if w := cmp.Or(r.NewlyAllowed, r.NewlyDenied); w != nil && w.When == "" && len(w.Request.Context) > 0 {
-		// The example shows the condition that has changed.
-		return
+// domain returns the ARN of the private domain name that the policies belong to, or an empty string if there is none.
+func (c *diffCmd) domain(old, changed policyFile) string {
+	if stated := cmp.Or(old.domain, changed.domain); stated != "" {
+		return stated
 	}
-	var flags []string
-	if len(o.Attachment.Authorizations) == 0 {
-		flags = append(flags, "--authorization NONE")
+	doc := cmp.Or(old.doc, changed.doc)
+	if doc == nil {
+		return ""
 	}
-	if o.Attachment.Kind == policy.ResourcePolicy {
-		flags = append(flags, "--kind private")
+	if kind := c.orThatOf(old).orThatOf(changed).of(doc); kind == policy.EndpointPolicy || kind == policy.IdentityPolicy {
+		return ""
 	}
-	if o.Under == "" {
-		flags = append(flags, "--under ARN")
+	return domainOf(c.Under)
+}
+
+// selectDomain limits a comparison to the only resource for which edges evaluate the policy of a private domain name.
+func selectDomain(o *diff.Options, domain string, old, changed policyFile) error {
+	if old.describe != nil || changed.describe != nil || changed.domain != "" && changed.domain != domain {
+		return fmt.Errorf("the files do not both belong to the domain name %s; to compare only their policies, save each policy as a file", domain)
 	}
-	if len(flags) > 0 && o.Attachment.Kind != policy.EndpointPolicy {
-		cli.Fprintf(g.Stderr, "If no example can occur at your API, describe that API with flags such as %s.\n", strings.Join(flags, ", "))
+	o.Given = cmp.Or(o.Given, &policy.Query{})
+	if !strings.HasPrefix(domain, cmp.Or(domainOf(o.Under), o.Under)) || cmp.Or(o.Given.Resource, domain) != domain {
+		return cli.Usagef("the policy of a domain name decides only requests for %s, so name no other resource with --under or --context", domain)
 	}
+	o.Attachment = diff.ToDomainName()
+	o.Given.Resource = domain
+	o.Under = ""
+	return nil
+}
+
+// selectAPI limits a comparison to the API that the files name, unless the user has named a resource.
+func selectAPI(g *cli.Globals, o *diff.Options, gate *evidence.Result, old, changed policyFile) {
+	api := diff.DeployedAPI(old.owned(), changed.owned())
+	switch {
+	case namesResource(*o):
+	case api != "" && o.Attachment.Kind != policy.EndpointPolicy:
+		cli.Fprintf(g.Stderr, "Only requests to %s are compared, because one policy seems to be deployed there; "+
+			"if it was copied from another API, name yours with --under.\n", api)
+		o.Under = api
+		requireOwnAPI(gate, api, old, changed)
+	case old.doc != nil && changed.doc != nil && old.owned().HasShortForm() != changed.owned().HasShortForm():
+		cli.Fprintln(g.Stderr, "Only one policy has execute-api:/, which stands for any API until you name yours with --under.")
+	}
+}
+
+func namesResource(o diff.Options) bool {
+	return o.Under != "" || o.Given != nil && o.Given.Resource != ""
 }
 
 // attachment returns where the policies apply. It guesses that an API is private only if a missing policy needs a meaning,
@@ -198,6 +232,7 @@ func (c *diffCmd) live(ctx context.Context, g *cli.Globals) error {
 		compared.Miss("The edges remember no request to %s. Call the stage first, or compare two files.", c.Live)
 	default:
 		compared.Observe("")
+		cli.Fprintf(g.Stderr, "Only the policy was compared, as the resource policy of %s, on its recorded requests.\n", c.Live)
 	}
 	return exitUnlessObserved(g, result)
 }

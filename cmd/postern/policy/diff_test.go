@@ -21,8 +21,9 @@ import (
 )
 
 const (
-	ownAPI   = "arn:aws:execute-api:eu-west-1:111122223333:k3v9x0q2ab"
-	otherAPI = "arn:aws:execute-api:eu-west-1:111122223333:zz11zz22zz"
+	ownAPI    = "arn:aws:execute-api:eu-west-1:111122223333:k3v9x0q2ab"
+	otherAPI  = "arn:aws:execute-api:eu-west-1:111122223333:zz11zz22zz"
+	ownDomain = "arn:aws:execute-api:eu-west-1:111122223333:/domainnames/a.example+abcd1234"
 )
 
 // writePolicies changes to a directory with one file for each policy of the tests.
@@ -38,6 +39,7 @@ func writePolicies(t *testing.T) {
 	short := policyOf("Allow", "execute-api:/*", "")
 	own := policyOf("Allow", ownAPI+"/*", "")
 	foreign := policyOf("Allow", otherAPI+"/*", "")
+	domain := `"domainNameId": "abcd1234", "domainNameArn": "` + strings.Replace(ownDomain, "execute-api", "apigateway", 1) + `"`
 	t.Chdir(t.TempDir())
 	for name, text := range map[string]string{
 		"empty":         "",
@@ -58,6 +60,12 @@ func writePolicies(t *testing.T) {
 		"private":       describedAPI("PRIVATE", policyOf("Allow", "*", `"Null": {"aws:SourceVpce": "false"}`)),
 		"regional":      describedAPI("REGIONAL", policyOf("Allow", "*", "")),
 		"bare":          `{"id": "k3v9x0q2ab", "createdDate": 1, "endpointConfiguration": {"types": ["PRIVATE"]}}`,
+		"ownvpce":       policyOf("Allow", ownAPI+"/*", `"StringEquals": {"aws:SourceVpce": "vpce-0aaaaaaaaaaaaaaa1"}`),
+		"methods":       policyOf("Allow", "execute-api:/*/*/*", ""),
+		"expired":       policyOf("Allow", "*", `"DateGreaterThan": {"aws:CurrentTime": "2020-01-01T00:00:00Z"}`),
+		"today":         `{"context": {"aws:CurrentTime": "2026-06-17T12:34:56Z"}}`,
+		"domain":        "{" + domain + `, "policy": ` + short + "}",
+		"baredomain":    "{" + domain + "}",
 		"caller":        `{"action": "execute-api:Invoke"}`,
 		"request":       `{"resource": "` + otherAPI + `/prod/GET/"}`,
 	} {
@@ -74,7 +82,7 @@ func TestDiffAsAGate(t *testing.T) {
 	for name, c := range map[string]struct {
 		command diffCmd
 		want    cli.ExitCode
-		// remark is a part of the standard error. Without a remark, an equal pair must print nothing there.
+		// remark is a part of the standard error. Without a remark, an equal pair must print only what was compared.
 		remark string
 	}{
 		"a deployed policy and its source":   {diffCmd{Old: "own", New: "short"}, equal, "Only requests to " + ownAPI},
@@ -84,7 +92,16 @@ func TestDiffAsAGate(t *testing.T) {
 		"an ARN that may be pasted":          {diffCmd{Old: "short", New: "own"}, inconclusive, "Only the new policy names"},
 		"an ARN that is confirmed":           {diffCmd{Old: "short", New: "own", Under: ownAPI}, equal, ""},
 		"an ARN that was pasted":             {diffCmd{Old: "short", New: "own", Under: otherAPI}, different, "--kind private"},
-		"a request to another API":           {diffCmd{Old: "own", New: "short", Context: "request"}, different, "--authorization"},
+		"an example at an invented API":      {diffCmd{Old: "vpce", New: "ownvpce"}, different, "--under arn:"},
+		"an example in the past":             {diffCmd{Old: "expired", New: "any"}, different, `--context FILE with {"context": {"aws:CurrentTime"`},
+		"a time after the expiry":            {diffCmd{Old: "expired", New: "any", Context: "today"}, equal, ""},
+		"what a plain file is compared as":   {diffCmd{Old: "any", New: "short"}, equal, "as resource policies of a public or private API, for any API."},
+		"what a domain name is compared as":  {diffCmd{Old: "domain", New: "any"}, equal, "of a private domain name, for " + ownDomain + "."},
+		"a form that a domain name lacks":    {diffCmd{Old: "domain", New: "prod", kindFlag: kindFlag{"private"}}, different, ""},
+		"a domain name in --under":           {diffCmd{Old: "short", New: "methods", Under: ownDomain}, different, ""},
+		"a first policy of a domain name":    {diffCmd{Old: "baredomain", New: "domain"}, different, ""},
+		"a Deny at a closed domain name":     {diffCmd{Old: "baredomain", New: "deny"}, equal, ""},
+		"a request to another API":           {diffCmd{Old: "own", New: "short", Context: "request"}, different, "--kind private"},
 		"a statement for another API":        {diffCmd{Old: "apiforeign", New: "apiforeign"}, equal, "can never match"},
 		"a statement for all other APIs":     {diffCmd{Old: "apinotforeign", New: "apinotforeign"}, equal, ""},
 		"a short form at a known API":        {diffCmd{Old: "apishort", New: "apishort"}, equal, ""},
@@ -96,7 +113,7 @@ func TestDiffAsAGate(t *testing.T) {
 		"a statement for the own API":        {diffCmd{Old: "api", New: "api", Under: ownAPI}, equal, ""},
 		"a change of another stage":          {diffCmd{Old: "short", New: "prod", Under: ownAPI + "/prod/*/*"}, equal, ""},
 		"a change of that stage":             {diffCmd{Old: "short", New: "prod", Under: ownAPI + "/dev/*"}, different, ""},
-		"a change of some stage":             {diffCmd{Old: "short", New: "prod"}, different, "--under ARN"},
+		"a change of some stage":             {diffCmd{Old: "short", New: "prod"}, different, "--under arn:"},
 		"a path without a method":            {diffCmd{Old: "short", New: "prod", Under: ownAPI + "/dev/a/"}, inconclusive, "No request"},
 		"an API without statements":          {diffCmd{Old: "own", New: "deny", Under: otherAPI}, inconclusive, "No statement"},
 		"an API with only a Deny":            {diffCmd{Old: "deny", New: "deny", Under: ownAPI}, equal, ""},
@@ -117,8 +134,19 @@ func TestDiffAsAGate(t *testing.T) {
 			t.Fatalf("%s: %v", name, err)
 		}
 		mustBeSilent := c.want == equal && c.remark == ""
-		if got != c.want || !strings.Contains(stderr.String(), c.remark) || mustBeSilent && stderr.Len() > 0 {
+		if got != c.want || !strings.Contains(stderr.String(), c.remark) || mustBeSilent && strings.Count(stderr.String(), "\n") != 1 {
 			t.Errorf("%s: got the exit code %d and %q, want %d and %q", name, got, &stderr, c.want, c.remark)
+		}
+	}
+}
+
+// Another resource would leave nothing to compare, or hide the domain name's own.
+func TestDomainNameRefusesOtherResources(t *testing.T) {
+	writePolicies(t)
+	for _, c := range []diffCmd{{New: "domain", Under: ownAPI}, {New: "domain", Context: "request"}, {New: "apishort"}} {
+		c.Old = "domain"
+		if err := c.Run(t.Context(), &cli.Globals{Stdout: io.Discard, Stderr: io.Discard}); !strings.Contains(fmt.Sprint(err), ownDomain) {
+			t.Errorf("%+v: got %v", c, err)
 		}
 	}
 }

@@ -29,7 +29,7 @@ var unquotedExpression = pattern.Lazy(`"\s*:\s*\$\{`)
 
 var yamlStart = pattern.Lazy(`(?m)^(Statement|openapi|swagger|provider|resourcePolicy|x-amazon-apigateway-policy):`)
 
-var errNoPolicy = errors.New("the API has no resource policy")
+var errNoPolicy = errors.New("the API or domain name has no resource policy")
 
 // attachment is what a file says about the place of its policy. Its fields are empty if the file does not say.
 type attachment struct {
@@ -41,6 +41,10 @@ type attachment struct {
 	isOfRole bool
 	// isQuoted is true if the whole file is a policy in the quoting in which AWS returns it.
 	isQuoted bool
+	// domain is the ARN for which an edge evaluates the policy of a private domain name.
+	domain string
+	// describe reads the rest of a file that describes a whole API. It is nil for any other file.
+	describe func() description
 }
 
 // policyText is the JSON of a policy.

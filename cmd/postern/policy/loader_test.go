@@ -31,7 +31,7 @@ func TestPlacesOfPolicies(t *testing.T) {
 		{text: "VpcEndpoints: [{ServiceName: a.s3}]", problem: "has no PolicyDocument"},
 		{text: "VpcEndpoints: [{}, {}]", problem: "lists 2 endpoints"},
 		{text: "{id: a, createdDate: 1}", problem: "has no resource policy"},
-		{text: "{service: a, provider: {}}", problem: "has no provider.apiGateway.resourcePolicy"},
+		{text: "{service: a, provider: {}}", problem: "if its policy is under resources, save"},
 		{text: "{id: a, service: b, Resources: {}}", problem: "CloudFormation template"},
 		{text: "{createdDate: a, provider: b, Resources: {}}", problem: "CloudFormation template"},
 		{text: "Statement: {Resource: !Sub a}", problem: "calls a function"},

@@ -11,6 +11,14 @@ type Attachment struct {
 	Kind policy.Kind
 	// Authorizations lists the authorization types of the API's methods. An empty list stands for all types.
 	Authorizations []policy.Auth
+	// isOfDomain is set by ToDomainName.
+	isOfDomain bool
+}
+
+// ToDomainName returns the Attachment of a private domain name's policy. Like an endpoint's policy, that policy must allow
+// every call, whatever the method's authorization. Unlike an endpoint, a name without a policy admits nobody.
+func ToDomainName() *Attachment {
+	return &Attachment{Kind: policy.EndpointPolicy, isOfDomain: true}
 }
 
 // ToAPI returns the Attachment of an API's resource policy.
@@ -91,6 +99,9 @@ func (a *Attachment) circumstances() []circumstance {
 
 // admits asks the code of the edges whether a request with a grade gets in.
 func (a *Attachment) admits(c circumstance, g grade) bool {
+	if a.isOfDomain && g == noPolicy {
+		return false
+	}
 	if a.Kind == policy.EndpointPolicy {
 		c.Endpoint = verdicts[g]
 	} else {

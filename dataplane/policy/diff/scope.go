@@ -112,3 +112,39 @@ func isAPIResource(arn string) bool {
 func isOtherAction(action string) bool { return strings.Contains(action, ":") && !isAPIAction(action) }
 
 func isOtherResource(arn string) bool { return strings.HasPrefix(arn, "arn:") && !isAPIResource(arn) }
+
+// Subject says in words as what Compare treats two policies, and which resources it considers.
+func Subject(old, new *policy.Document, o Options) string {
+	// Compare reports these errors.
+	isAttached, _ := attached(old, new)
+	requests, _ := scopeOf(old, new, isAttached, &o)
+	resources := "any API"
+	switch {
+	case requests == roleAssumptions:
+		return "trust policies of a role"
+	case o.Given != nil && o.Given.Resource != "":
+		resources = o.Given.Resource
+	case o.Under != "":
+		resources = o.Under + "*"
+	case requests == allServices:
+		resources = "any resource"
+	}
+	var kind string
+	switch at := o.Attachment; {
+	case isAttached:
+		kind = "identity policies"
+	case at != nil && at.isOfDomain:
+		kind = "policies of a private domain name"
+	case at != nil && at.Kind == policy.EndpointPolicy:
+		kind = "policies of a VPC endpoint"
+	case at == nil || requests == allServices:
+		kind = "resource policies"
+	case at.Kind == policy.PrivateResourcePolicy:
+		kind = "resource policies of a private API"
+	case old == nil || new == nil:
+		kind = "resource policies of a public API"
+	default:
+		kind = "resource policies of a public or private API"
+	}
+	return kind + ", for " + resources
+}

@@ -11,6 +11,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/posternhq/postern/dataplane/policy/lookalike"
 	"github.com/posternhq/postern/internal/file/textfile"
@@ -183,6 +184,11 @@ func (v *Value) Get(key string) *Value {
 
 // IsNull reports whether a value is missing or null.
 func (v *Value) IsNull() bool { return v == nil || v.Kind == Null }
+
+// CallsFunction reports whether a value calls a function of CloudFormation, as !Sub and {Ref: a} do.
+func (v *Value) CallsFunction() bool {
+	return v != nil && (v.Tag != "" || len(v.Fields) == 1 && (v.Fields[0].Key == "Ref" || strings.HasPrefix(v.Fields[0].Key, "Fn::")))
+}
 
 // Any returns the value as encoding/json would decode it, except that numbers are json.Number.
 func (v *Value) Any() any {

@@ -71,7 +71,9 @@ func (c collector) add(effect Effect, who, method string) {
 	c[key] = append(c[key], method)
 }
 
-func access(before, after *statev1.Deployment, old, changed map[string]*apigatewayv1.Method) []Access {
+// AccessOf lists the callers that gain or lose access, apart from the effects of the resource policy.
+func AccessOf(before, after *statev1.Deployment) []Access {
+	old, changed := methodsOf(before), methodsOf(after)
 	all := collector{}
 	was := byName(before.GetAuthorizers(), (*apigatewayv1.Authorizer).GetName)
 	is := byName(after.GetAuthorizers(), (*apigatewayv1.Authorizer).GetName)

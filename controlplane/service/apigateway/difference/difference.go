@@ -75,7 +75,7 @@ func Of(before, after *statev1.Deployment, at Stage) (*Difference, error) {
 		same,
 	)...)
 	d.Changes = append(d.Changes, settings(before.GetRestApi(), after.GetRestApi())...)
-	d.Access = append(d.Access, access(before, after, old, changed)...)
+	d.Access = append(d.Access, AccessOf(before, after)...)
 	var err error
 	if d.Policy, err = policies(before, after, at); err != nil {
 		return nil, fmt.Errorf("resource policy: %w", err)

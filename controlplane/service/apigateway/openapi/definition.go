@@ -49,6 +49,11 @@ func Parse(text []byte, account, region string) (*Definition, error) {
 	if err != nil {
 		return nil, syntaxError(text, err)
 	}
+	return New(root)
+}
+
+// New is like Parse for a document that is already parsed, and replaces no variables.
+func New(root *document.Value) (*Definition, error) {
 	if root.Kind != document.Map || len(root.Fields) == 0 {
 		return nil, ErrNoDefinition
 	}

@@ -26,6 +26,9 @@ type Options struct {
 	Models map[string]bool
 	// If NoDocumentation is true, the import ignores the documentation in the definition.
 	NoDocumentation bool
+	// If OnlyAccess is true, the methods get only their authorization, so that errors in their other parts do not matter.
+	// A function of CloudFormation is then accepted in place of a string, such as an authorizer's URI.
+	OnlyAccess bool
 }
 
 // API is the content of an API that a definition describes.
@@ -103,7 +106,9 @@ func (d *Definition) API(options Options) *API {
 	r.expect(d.root.Get("info"), expectedInfo, "info")
 	r.expect(d.root.Get("components"), expectedComponents, "components")
 	r.readInfo()
-	r.readModels()
+	if !options.OnlyAccess {
+		r.readModels()
+	}
 	r.readSchemes()
 	r.security = d.root.Get("security")
 	r.validator = r.text(d.root.Get(extValidator))
@@ -247,6 +252,9 @@ func (r *reader) part(v *document.Value) *document.Value {
 		r.wrong(v, "$ref %s leads nowhere: only parts of the same definition can be referred to", v.Get("$ref").Text)
 		return nil
 	}
+	if r.options.OnlyAccess && value.CallsFunction() {
+		r.wrong(value, "a function of CloudFormation hides this part")
+	}
 	r.search(value)
 	return value
 }
@@ -263,7 +271,9 @@ func (r *reader) text(v *document.Value) string {
 	switch {
 	case v.Kind <= document.Text:
 		return v.Text
-	case len(v.Fields) == 1 && (v.Fields[0].Key == "Ref" || strings.HasPrefix(v.Fields[0].Key, "Fn::")):
+	case v.CallsFunction() && r.options.OnlyAccess:
+		return string(JSON(r.literal(v, 0), ""))
+	case v.CallsFunction() && len(v.Fields) == 1:
 		r.wrong(v, "%s is a function of CloudFormation: write its result here", v.Fields[0].Key)
 	default:
 		r.wrong(v, "text must be here, not %s", v.Kind)

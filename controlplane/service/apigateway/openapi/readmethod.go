@@ -10,6 +10,10 @@ import (
 
 func (r *reader) method(resource *apigatewayv1.Resource, common, op *document.Value) *apigatewayv1.Method {
 	m := &apigatewayv1.Method{HttpMethod: new(r.verb), AuthorizationType: new("NONE"), ApiKeyRequired: new(false)}
+	if r.options.OnlyAccess {
+		r.authorize(m, op)
+		return m
+	}
 	r.expect(op, expectedOperation, r.place)
 	r.noticed(op, "METHOD", "", "", "tags", "summary", "description", "externalDocs")
 	if name := r.text(op.Get("operationId")); name != "" {

@@ -1,0 +1,61 @@
+package policy
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/posternhq/postern/dataplane/policy"
+)
+
+func TestSurroundings(t *testing.T) {
+	service := func(provider, event, rest string) string {
+		return fmt.Sprintf("service: a\nprovider: {%s apiGateway: {resourcePolicy: [%s]}}\nfunctions: {f: {events: [{http: {method: get, path: a, %s}}]}}\n%s",
+			provider, statement, event, rest)
+	}
+	definition := func(operation, rest string) string {
+		return fmt.Sprintf("openapi: 3.0.1\npaths: {/a: {get: {%s}}}\nx-amazon-apigateway-policy: {Statement: %s}\n%s", operation, statement, rest)
+	}
+	guarded := func(uri string) string {
+		return definition("security: [{a: []}]", "components: {securitySchemes: {a: {type: apiKey, name: A, x-amazon-apigateway-authtype: custom, "+
+			"x-amazon-apigateway-authorizer: {type: token, authorizerUri: "+uri+"}}}}")
+	}
+	const (
+		iam       = "x-amazon-apigateway-auth: {type: AWS_IAM}"
+		endpoints = "x-amazon-apigateway-endpoint-configuration: {vpcEndpointIds: [a]}"
+		variable  = `authorizer: "${self:custom.a}"`
+		private   = "{id: a, endpointConfiguration: {types: [PRIVATE]}, disableExecuteApiEndpoint: true, policy: {Statement: " + statement + "}}"
+	)
+	for name, c := range map[string]struct{ old, changed, access, doubt string }{
+		"the default type":         {old: service("", "", ""), changed: service("endpointType: edge,", "", "")},
+		"another public type":      {old: service("", "", ""), changed: service("endpointType: regional,", "", ""), access: "from EDGE to REGIONAL"},
+		"types in two formats":     {old: private, changed: service("", "", ""), access: "gained by callers on the internet"},
+		"a setting in one format":  {old: private, changed: definition("", "")},
+		"methods in two formats":   {old: definition(iam, ""), changed: service("", "", ""), access: "gained by anyone"},
+		"equal in two formats":     {old: definition(iam, ""), changed: service("", "authorizer: {type: aws_iam}", "")},
+		"an authorizer's cache":    {old: service("", "authorizer: a", ""), changed: service("", "authorizer: {name: a, resultTtlInSeconds: 0}", "")},
+		"an authorizer's function": {old: service("", "authorizer: {name: a, arn: b}", ""), changed: service("", "authorizer: {name: a, arn: c}", ""), access: "has changed"},
+		"an authorizer's scopes":   {old: service("", "authorizer: {name: a, scopes: [b]}", ""), changed: service("", "authorizer: a", ""), access: "the scope b"},
+		"a preflight method":       {old: service("", "", ""), changed: service("", "cors: true", ""), access: "OPTIONS /a"},
+		"an unchanged variable":    {old: service("", variable, "custom: {a: b}"), changed: service("", variable, "custom: {a: b}")},
+		"a changed variable":       {old: service("", variable, "custom: {a: b}"), changed: service("", variable, "custom: {a: c}"), doubt: "serverless print"},
+		"an overridden API":        {old: service("", "", ""), changed: service("", "", "resources: {extensions: {ApiGatewayRestApi: {}}}"), doubt: "under resources"},
+		"an added table":           {old: service("", "", ""), changed: service("", "", "resources: {Resources: {A: {Type: AWS::DynamoDB::Table}}}")},
+		"lost endpoints":           {old: definition("", endpoints), changed: definition("", ""), doubt: "--kind"},
+		"a computed integration":   {old: definition("", ""), changed: definition("x-amazon-apigateway-integration: {uri: {Ref: a}}", "")},
+		"a computed authorizer":    {old: guarded("{Ref: a}"), changed: guarded("{Ref: b}"), access: "has changed"},
+		"a conditional method":     {old: definition("'Fn::If': [a, {"+iam+"}, b]", ""), changed: definition("'Fn::If': [a, {}, b]", ""), doubt: "get-export"},
+	} {
+		old, changed := must(parsePolicy("old", []byte(c.old), policy.Parse)), must(parsePolicy("new", []byte(c.changed), policy.Parse))
+		got := compareSurroundings(old, changed, false)
+		var access []string
+		for _, change := range got.access {
+			access = append(access, fmt.Sprint(change, change.Methods))
+		}
+		for _, pair := range [][2]string{{strings.Join(access, "\n"), c.access}, {strings.Join(got.doubts, "\n"), c.doubt}} {
+			if !strings.Contains(pair[0], pair[1]) || pair[1] == "" && pair[0] != "" {
+				t.Errorf("%s: got %q, want %q", name, pair[0], pair[1])
+			}
+		}
+	}
+}
