@@ -39,7 +39,9 @@ const (
 	earlyVotes = "398195d8a2f36d731f197454f6305ae65e094654"
 	// Nodes of the release named ownClocks do not report their clocks to each other.
 	ownClocks = "abae037bb141018ba5ebaac588cc6845c081765f"
-	latest    = "7f7382d05219c8a1c3689192edf67a020fc22ab4"
+	// Edges of the release named streamedBodies pass large requests on while they arrive.
+	streamedBodies = "7f7382d05219c8a1c3689192edf67a020fc22ab4"
+	latest         = "43859e5edf932c9f944ce7532e6d7635f122e4ce"
 )
 
 var earlierReleases = flag.Bool("earlier-releases", false, "upgrade from the releases before the latest, instead of the latest")
@@ -70,6 +72,7 @@ func TestUpgrade(t *testing.T) {
 	t.Run("plainIDs", func(t *testing.T) { upgrade(t, plainIDs, true) })
 	t.Run("earlyVotes", func(t *testing.T) { upgrade(t, earlyVotes, true) })
 	t.Run("ownClocks", func(t *testing.T) { upgrade(t, ownClocks, true) })
+	t.Run("streamedBodies", func(t *testing.T) { upgrade(t, streamedBodies, true) })
 	t.Run("latest", func(t *testing.T) { upgrade(t, latest, true) })
 }
 
@@ -92,7 +95,7 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 	if commit == anonymous {
 		t.Run("signed", func(t *testing.T) { checkSignedCalls(t, old, current) })
 	}
-	hasRaftIDs := commit == earlyVotes || commit == ownClocks || commit == latest
+	hasRaftIDs := commit == earlyVotes || commit == ownClocks || commit == streamedBodies || commit == latest
 	hasClusterID := commit == plainIDs || hasRaftIDs
 	if hasClusterID {
 		t.Run("replaced", func(t *testing.T) { checkReplacementDuringUpgrade(t, commit, old, current) })
