@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/posternhq/postern/controlplane/service/apigateway/difference"
 	"github.com/posternhq/postern/controlplane/service/apigateway/openapi"
@@ -14,6 +14,8 @@ import (
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
+
+const fromExport = "deploy both versions, and pass the output of `aws apigateway get-export --parameters extensions=apigateway`"
 
 // description holds the settings besides the policy with which a file decides who can call its API.
 type description struct {
@@ -25,12 +27,12 @@ type description struct {
 	// hasMethods is false if the file leaves the API's methods out.
 	hasMethods bool
 	// unread holds the parts that may decide access and could not be interpreted. Each key says why, and what to do.
-	unread map[string]any
+	unread map[string]string
 }
 
-func (d *description) addUnread(part any, format string, args ...any) {
+func (d *description) addUnread(part string, format string, args ...any) {
 	if d.unread == nil {
-		d.unread = map[string]any{}
+		d.unread = map[string]string{}
 	}
 	d.unread[fmt.Sprintf(format, args...)] = part
 }
@@ -52,8 +54,7 @@ func describeDefinition(root *document.Value) description {
 			d.endpointType = cmp.Or(d.endpointType, "PRIVATE")
 		}
 	}
-	const unreadable = "The definitions differ in more than their policies, and cannot be read in full (%s); " +
-		"pass the output of `aws apigateway get-export`."
+	const unreadable = "The definitions differ in more than their policies, and cannot be read in full (%s); " + fromExport + "."
 	definition, err := openapi.New(root)
 	if err == nil {
 		api := definition.API(openapi.Options{OnlyAccess: true, NoDocumentation: true})
@@ -72,17 +73,20 @@ func describeDefinition(root *document.Value) description {
 	return d
 }
 
-// withoutPolicy returns the values of an OpenAPI definition or a serverless.yml, apart from its policy.
-func withoutPolicy(root *document.Value) any {
-	all, _ := root.Any().(map[string]any)
-	delete(all, policyExtension)
-	provider, _ := all["provider"].(map[string]any)
-	for _, place := range []map[string]any{all, provider} {
-		gateway, _ := place["apiGateway"].(map[string]any)
-		delete(gateway, "resourcePolicy")
-		delete(place, "resourcePolicy")
+// withoutPolicy returns the canonical text of an OpenAPI definition or a serverless.yml, apart from its policy.
+func withoutPolicy(v *document.Value) string {
+	var parts []string
+	for _, f := range v.Fields {
+		switch f.Key {
+		case policyExtension, "resourcePolicy":
+		case "provider", "apiGateway":
+			parts = append(parts, f.Key+":"+f.Value.Text+withoutPolicy(f.Value))
+		default:
+			parts = append(parts, f.Key+":"+f.Value.Canonical())
+		}
 	}
-	return all
+	slices.Sort(parts)
+	return "{" + strings.Join(parts, ",") + "}"
 }
 
 // statedAlsoBy returns the part of the content that can be compared with another file. Files of one format have the same
@@ -125,8 +129,11 @@ func compareSurroundings(oldFile, newFile policyFile, isKindGiven bool) (s surro
 	case old.endpointType != "" && changed.endpointType != "":
 		s.compared = append(s.compared, "the endpoint type")
 		s.access = changeOfType(old.endpointType, changed.endpointType)
-	case old.endpointType != changed.endpointType && old.format == changed.format && !isKindGiven:
-		s.doubts = append(s.doubts, "Only one file shows the API's endpoint type. If the type stays the same, name it with --kind.")
+	case old.endpointType == changed.endpointType || old.format != changed.format:
+	case changed.endpointType == "":
+		s.doubts = append(s.doubts, "The new file no longer shows that the API is "+old.endpointType+".")
+	case !isKindGiven:
+		s.doubts = append(s.doubts, "Only the new file shows the API's endpoint type. If the type stays the same, name it with --kind.")
 	}
 	s.access = append(s.access, difference.AccessOf(old.statedAlsoBy(changed), changed.statedAlsoBy(old))...)
 	if old.hasMethods && changed.hasMethods {
@@ -138,7 +145,7 @@ func compareSurroundings(oldFile, newFile policyFile, isKindGiven bool) (s surro
 	reasons := slices.AppendSeq(slices.Collect(maps.Keys(old.unread)), maps.Keys(changed.unread))
 	slices.Sort(reasons)
 	for _, reason := range slices.Compact(reasons) {
-		if !reflect.DeepEqual(old.unread[reason], changed.unread[reason]) {
+		if old.unread[reason] != changed.unread[reason] {
 			s.doubts = append(s.doubts, reason)
 		}
 	}

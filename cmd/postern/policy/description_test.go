@@ -23,7 +23,8 @@ func TestSurroundings(t *testing.T) {
 	const (
 		iam       = "x-amazon-apigateway-auth: {type: AWS_IAM}"
 		endpoints = "x-amazon-apigateway-endpoint-configuration: {vpcEndpointIds: [a]}"
-		variable  = `authorizer: "${self:custom.a}"`
+		variable  = `authorizer: "${self:custom.${opt:stage}}"`
+		own       = `authorizer: "${self:custom.a}"`
 		private   = "{id: a, endpointConfiguration: {types: [PRIVATE]}, disableExecuteApiEndpoint: true, policy: {Statement: " + statement + "}}"
 	)
 	for name, c := range map[string]struct{ old, changed, access, doubt string }{
@@ -35,13 +36,18 @@ func TestSurroundings(t *testing.T) {
 		"equal in two formats":     {old: definition(iam, ""), changed: service("", "authorizer: {type: aws_iam}", "")},
 		"an authorizer's cache":    {old: service("", "authorizer: a", ""), changed: service("", "authorizer: {name: a, resultTtlInSeconds: 0}", "")},
 		"an authorizer's function": {old: service("", "authorizer: {name: a, arn: b}", ""), changed: service("", "authorizer: {name: a, arn: c}", ""), access: "has changed"},
-		"an authorizer's scopes":   {old: service("", "authorizer: {name: a, scopes: [b]}", ""), changed: service("", "authorizer: a", ""), access: "the scope b"},
+		"an authorizer's scopes":   {old: service("", "authorizer: {name: a, scopes: [b]}", ""), changed: service("", "authorizer: a", ""), access: `the scope "b"`},
 		"a preflight method":       {old: service("", "", ""), changed: service("", "cors: true", ""), access: "OPTIONS /a"},
 		"an unchanged variable":    {old: service("", variable, "custom: {a: b}"), changed: service("", variable, "custom: {a: b}")},
 		"a changed variable":       {old: service("", variable, "custom: {a: b}"), changed: service("", variable, "custom: {a: c}"), doubt: "serverless print"},
 		"an overridden API":        {old: service("", "", ""), changed: service("", "", "resources: {extensions: {ApiGatewayRestApi: {}}}"), doubt: "under resources"},
 		"an added table":           {old: service("", "", ""), changed: service("", "", "resources: {Resources: {A: {Type: AWS::DynamoDB::Table}}}")},
-		"lost endpoints":           {old: definition("", endpoints), changed: definition("", ""), doubt: "--kind"},
+		"lost endpoints":           {old: definition("", endpoints), changed: definition("", ""), doubt: "no longer shows"},
+		"added endpoints":          {old: definition("", ""), changed: definition("", endpoints), doubt: "--kind"},
+		"a variable in the file":   {old: service("", "authorizer: aws_iam", ""), changed: service("", own, "custom: {a: aws_iam}")},
+		"another tag":              {old: service("", "authorizer: {authorizerId: !Ref a }", ""), changed: service("", "authorizer: {authorizerId: !ImportValue a }", ""), access: "lost"},
+		"the long form of a tag":   {old: guarded("!Sub a "), changed: guarded("{'Fn::Sub': a}")},
+		"a computed pool":          {old: guarded("a, providerARNs: [!Ref a ]"), changed: guarded("a, providerARNs: [!Ref a ]") + "\ninfo: {}"},
 		"a computed integration":   {old: definition("", ""), changed: definition("x-amazon-apigateway-integration: {uri: {Ref: a}}", "")},
 		"a computed authorizer":    {old: guarded("{Ref: a}"), changed: guarded("{Ref: b}"), access: "has changed"},
 		"a conditional method":     {old: definition("'Fn::If': [a, {"+iam+"}, b]", ""), changed: definition("'Fn::If': [a, {}, b]", ""), doubt: "get-export"},

@@ -44,6 +44,8 @@ With --live, the command counts the real requests that would be newly allowed or
 allowed and 32 denied requests of each stage.`
 }
 
+const onlyPolicies = "To compare only the policies, save each policy as a file of its own."
+
 func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if c.Live != "" {
 		return c.live(ctx, g)
@@ -99,19 +101,17 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 	answer.print(g)
 	switch {
 	case !c.ExitCode:
-		for _, doubt := range rest.doubts {
-			cli.Fprintf(g.Stderr, "warning: %s\n", doubt)
-		}
 		return nil
 	case len(rest.access) > 0:
+		cli.Fprintln(g.Stderr, onlyPolicies)
 		return cli.ExitCouldNot
 	case result.Verdict != diff.Equal:
 		doc := cmp.Or(old, changed)
 		advise(g, options, result, c.of(doc) != policy.IdentityPolicy && !doc.IsTrust())
 		return cli.ExitCouldNot
-	}
-	for _, doubt := range rest.doubts {
-		gate.Require("The rest of the files admits the same callers").Miss("%s", doubt)
+	case len(rest.doubts) > 0:
+		cli.Fprintln(g.Stderr, onlyPolicies)
+		return cli.ExitUnknown
 	}
 	if err := requireRequests(&gate, under, old, changed); err != nil {
 		return err
@@ -138,7 +138,7 @@ func (c *diffCmd) domain(old, changed policyFile) string {
 // selectDomain limits a comparison to the only resource for which edges evaluate the policy of a private domain name.
 func selectDomain(o *diff.Options, domain string, old, changed policyFile) error {
 	if old.describe != nil || changed.describe != nil || changed.domain != "" && changed.domain != domain {
-		return fmt.Errorf("the files do not both belong to the domain name %s; to compare only their policies, save each policy as a file", domain)
+		return fmt.Errorf("the files do not both belong to the domain name %s; to compare only their policies, save each as a file", domain)
 	}
 	o.Given = cmp.Or(o.Given, &policy.Query{})
 	if !strings.HasPrefix(domain, cmp.Or(domainOf(o.Under), o.Under)) || cmp.Or(o.Given.Resource, domain) != domain {

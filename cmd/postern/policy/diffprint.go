@@ -30,10 +30,14 @@ func newDiffAnswer(policies diff.Result, subject string, rest surroundings) diff
 	case len(rest.access) > 0:
 		a.Verdict = diff.Different
 	case a.Verdict != diff.Equal:
-	case len(rest.compared) > 0:
-		a.Compared = "Apart from " + strings.Join(rest.compared, " and ") + ", only the policies were compared, as " + subject + "."
+	case len(rest.doubts) > 0:
+		a.Verdict = diff.Unknown
+		a.Reason = "the policies are equal, but the rest of the files may admit other callers. " + strings.Join(rest.doubts, " ")
 	default:
 		a.Compared = "Only the policies were compared, as " + subject + "."
+		if len(rest.compared) > 0 {
+			a.Compared += " The files also agree on " + strings.Join(rest.compared, " and ") + "."
+		}
 	}
 	return a
 }
@@ -43,14 +47,15 @@ func (a diffAnswer) print(g *cli.Globals) {
 		cli.JSON(g.Stdout, a)
 		return
 	}
-	if len(a.Access) > 0 {
+	if len(a.Access) == 0 {
+		cli.Fprintf(g.Stdout, "%s", cli.Lines(a.String()))
+	} else {
 		cli.Fprintf(g.Stdout, "%s\n\naccess apart from the policies:\n", a.Verdict)
 		for _, change := range a.Access {
 			cli.Fprintf(g.Stdout, "  %s: %s\n", change, wording.ShortList(change.Methods))
 		}
-		cli.Fprintf(g.Stdout, "\nthe policies alone: ")
+		cli.Fprintf(g.Stdout, "\nthe policies alone: %s", cli.Lines(a.policies.String()))
 	}
-	cli.Fprintf(g.Stdout, "%s", cli.Lines(a.policies.String()))
 	if a.Verdict == diff.Equal {
 		cli.Fprintln(g.Stderr, a.Compared)
 	}
@@ -68,7 +73,8 @@ func advise(g *cli.Globals, o diff.Options, r diff.Result, hasPrincipals bool) {
 	isOfAPI := hasPrincipals && o.Attachment.Kind != policy.EndpointPolicy
 	var lines []string
 	if isOfAPI && !namesResource(o) {
-		lines = append(lines, "The API may have any ID, region and account. Name yours with --under arn:aws:execute-api:REGION:ACCOUNT:ID.")
+		lines = append(lines, "The API may have any ID, region and account. "+
+			"Name yours with --under arn:aws:execute-api:REGION:ACCOUNT:ID, or a domain name by its ARN.")
 	}
 	if isOfAPI && o.Attachment.Kind == policy.ResourcePolicy && restsOn(mayBePublic) {
 		lines = append(lines, "Requests may come from the internet. For a private API, add --kind private.")

@@ -2,9 +2,9 @@ package policy
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/posternhq/postern/internal/file/document"
@@ -31,7 +31,7 @@ func isServerless(root *document.Value) bool {
 
 // serverlessEndpointType returns the API's endpoint type in upper case, or an empty string if the file does not show it.
 func serverlessEndpointType(root *document.Value) string {
-	stated := strings.ToUpper(textOf(cmp.Or(root.Get("provider"), root).Get("endpointType")))
+	stated := strings.ToUpper(textOf(resolved(root, cmp.Or(root.Get("provider"), root).Get("endpointType"))))
 	switch {
 	case stated == "" && root.Get("provider") != nil:
 		return "EDGE"
@@ -64,13 +64,14 @@ func findInServerless(root *document.Value) (policyText, error) {
 
 // serverlessReader converts the HTTP events of a serverless.yml to methods.
 type serverlessReader struct {
+	root    *document.Value
 	content *statev1.Deployment
 	// variable is the first variable in a setting that decides access.
 	variable string
 }
 
 func describeServerless(root *document.Value) description {
-	r := &serverlessReader{content: &statev1.Deployment{}}
+	r := &serverlessReader{root: root, content: &statev1.Deployment{}}
 	provider := cmp.Or(root.Get("provider"), root)
 	r.text(provider.Get("endpointType"))
 	gateway := provider.Get("apiGateway")
@@ -79,10 +80,8 @@ func describeServerless(root *document.Value) description {
 		ApiKeySource:              new(strings.ToUpper(r.text(gateway.Get("apiKeySourceType")))),
 	}
 	for _, function := range r.members(root.Get("functions")) {
-		r.text(function)
 		for _, event := range r.members(function.Get("events")) {
-			r.text(event)
-			r.readEvent(event.Get("http"))
+			r.readEvent(resolved(root, event.Get("http")))
 		}
 	}
 	d := description{
@@ -94,30 +93,48 @@ func describeServerless(root *document.Value) description {
 	if r.variable != "" {
 		d.addUnread(withoutPolicy(root), "The variable %s may change who can call the API; %s.", r.variable, fromServerless)
 	}
-	if overrides := gatewayResources(root); len(overrides) > 0 {
-		d.addUnread(overrides, "The API's entries under resources differ, and are not compared; %s.", fromAWS)
+	if overrides := gatewayResources(root); overrides != "" {
+		d.addUnread(overrides, "The API's entries under resources differ, and are not compared; %s.", fromExport)
 	}
 	return d
 }
 
-// gatewayResources returns the CloudFormation resources with which a file can add to its API, or override a part of it.
-func gatewayResources(root *document.Value) map[string]any {
-	all := map[string]any{}
+// gatewayResources returns the canonical text of the resources with which a file can add to its API, or override a part of it.
+func gatewayResources(root *document.Value) string {
+	var all []string
 	for _, section := range []string{"Resources", "extensions"} {
 		for _, f := range cmp.Or(root.Get("resources").Get(section), &document.Value{}).Fields {
 			kind, isOfGateway := strings.CutPrefix(textOf(f.Value.Get("Type")), "AWS::ApiGateway::")
 			if isOfGateway && kind != "GatewayResponse" || kind == "" && strings.HasPrefix(f.Key, "ApiGateway") {
-				all[section+"."+f.Key] = f.Value.Any()
+				all = append(all, f.Key+":"+f.Value.Canonical())
 			}
 		}
 	}
-	return all
+	slices.Sort(all)
+	return strings.Join(all, ",")
+}
+
+// ownVariable matches a value that is only a reference to another value in the same file.
+var ownVariable = pattern.Lazy(`^\$\{self:([\w.-]+)\}$`)
+
+// resolved follows one such reference. It returns any other value unchanged.
+func resolved(root, v *document.Value) *document.Value {
+	match := ownVariable().FindStringSubmatch(textOf(v))
+	if match == nil {
+		return v
+	}
+	target := root
+	for key := range strings.SplitSeq(match[1], ".") {
+		target = target.Get(key)
+	}
+	return cmp.Or(target, v)
 }
 
 // text returns the text of a scalar, and notes a variable in it.
 func (r *serverlessReader) text(v *document.Value) string {
-	r.variable = cmp.Or(r.variable, serverlessVariable().FindString(textOf(v)))
-	return textOf(v)
+	text := textOf(resolved(r.root, v))
+	r.variable = cmp.Or(r.variable, serverlessVariable().FindString(text))
+	return text
 }
 
 func (r *serverlessReader) isTrue(v *document.Value) bool {
@@ -126,13 +143,20 @@ func (r *serverlessReader) isTrue(v *document.Value) bool {
 
 // members returns the values in a list or a map.
 func (r *serverlessReader) members(v *document.Value) (all []*document.Value) {
-	if r.text(v); v == nil {
+	if v == nil {
 		return nil
 	}
+	r.text(v)
+	v = resolved(r.root, v)
+	all = slices.Clone(v.Items)
 	for _, f := range v.Fields {
 		all = append(all, f.Value)
 	}
-	return append(all, v.Items...)
+	for i, member := range all {
+		r.text(member)
+		all[i] = resolved(r.root, member)
+	}
+	return all
 }
 
 // readEvent adds the methods of an event, which is a map, or a string such as "GET pets".
@@ -144,7 +168,7 @@ func (r *serverlessReader) readEvent(event *document.Value) {
 	verb = strings.ToUpper(cmp.Or(verb, r.text(event.Get("method"))))
 	path = "/" + strings.Trim(cmp.Or(path, r.text(event.Get("path"))), "/")
 	method := &apigatewayv1.Method{ApiKeyRequired: new(r.isTrue(event.Get("private")))}
-	r.authorize(method, event.Get("authorizer"))
+	r.authorize(method, resolved(r.root, event.Get("authorizer")))
 	methods := map[string]*apigatewayv1.Method{}
 	if cors := event.Get("cors"); !cors.IsNull() && cors.Text != "false" {
 		methods["OPTIONS"] = &apigatewayv1.Method{}
@@ -159,12 +183,15 @@ func (r *serverlessReader) authorize(method *apigatewayv1.Method, authorizer *do
 		return
 	}
 	name := cmp.Or(r.text(authorizer), r.text(authorizer.Get("name")))
+	if authorizer.CallsFunction() {
+		name = authorizer.Canonical()
+	}
 	if strings.EqualFold(cmp.Or(r.text(authorizer.Get("type")), name), "aws_iam") {
 		method.AuthorizationType = new("AWS_IAM")
 		return
 	}
 	method.AuthorizationType = new("CUSTOM")
-	settings := map[string]any{}
+	settings := &document.Value{Kind: document.Map}
 	for _, f := range authorizer.Fields {
 		switch f.Key {
 		case "name", "resultTtlInSeconds":
@@ -172,18 +199,16 @@ func (r *serverlessReader) authorize(method *apigatewayv1.Method, authorizer *do
 			method.AuthorizationType = new("COGNITO_USER_POOLS")
 			method.AuthorizationScopes = &awsv1.StringList{}
 			for _, scope := range r.members(f.Value) {
-				method.AuthorizationScopes.Values = append(method.AuthorizationScopes.Values, cmp.Or(r.text(scope), fmt.Sprint(scope.Any())))
+				method.AuthorizationScopes.Values = append(method.AuthorizationScopes.Values, scope.Canonical())
 			}
 		default:
-			settings[f.Key] = f.Value.Any()
+			settings.Fields = append(settings.Fields, document.Field{Key: f.Key, Value: resolved(r.root, f.Value)})
 		}
 	}
-	// The result of Any can always be encoded.
-	encoded, _ := json.Marshal(settings)
-	r.text(&document.Value{Text: string(encoded)})
-	method.AuthorizerId = new(cmp.Or(name, string(encoded)))
+	encoded := r.text(&document.Value{Text: settings.Canonical()})
+	method.AuthorizerId = new(cmp.Or(name, encoded))
 	r.content.Authorizers = append(r.content.Authorizers, &apigatewayv1.Authorizer{
 		Name:          method.AuthorizerId,
-		AuthorizerUri: new(string(encoded)),
+		AuthorizerUri: &encoded,
 	})
 }

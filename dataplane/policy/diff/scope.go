@@ -2,6 +2,7 @@ package diff
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 
@@ -145,6 +146,12 @@ func Subject(old, new *policy.Document, o Options) string {
 		kind = "resource policies of a public API"
 	default:
 		kind = "resource policies of a public or private API"
+	}
+	if o.Anonymous {
+		resources += ", from anonymous callers"
+	}
+	if o.Given != nil && len(o.Given.Context) > 0 {
+		resources += ", with the given " + strings.Join(slices.Sorted(maps.Keys(o.Given.Context)), " and ")
 	}
 	return kind + ", for " + resources
 }

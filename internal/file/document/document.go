@@ -11,6 +11,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/posternhq/postern/dataplane/policy/lookalike"
@@ -188,6 +190,32 @@ func (v *Value) IsNull() bool { return v == nil || v.Kind == Null }
 // CallsFunction reports whether a value calls a function of CloudFormation, as !Sub and {Ref: a} do.
 func (v *Value) CallsFunction() bool {
 	return v != nil && (v.Tag != "" || len(v.Fields) == 1 && (v.Fields[0].Key == "Ref" || strings.HasPrefix(v.Fields[0].Key, "Fn::")))
+}
+
+// Canonical returns a text that is equal for values with the same meaning. The order of keys does not matter, and a tag such as
+// !Ref is the same as the long form of that function.
+func (v *Value) Canonical() string {
+	var parts []string
+	switch {
+	case v.IsNull():
+		return "null"
+	case v.Tag != "":
+		untagged := *v
+		untagged.Tag = ""
+		return "{" + strconv.Quote(v.Tag) + ":" + untagged.Canonical() + "}"
+	case v.Kind == List:
+		for _, item := range v.Items {
+			parts = append(parts, item.Canonical())
+		}
+		return "[" + strings.Join(parts, ",") + "]"
+	case v.Kind == Map:
+		for _, f := range v.Fields {
+			parts = append(parts, strconv.Quote(strings.TrimPrefix(f.Key, "Fn::"))+":"+f.Value.Canonical())
+		}
+		slices.Sort(parts)
+		return "{" + strings.Join(parts, ",") + "}"
+	}
+	return strconv.Quote(v.Text)
 }
 
 // Any returns the value as encoding/json would decode it, except that numbers are json.Number.

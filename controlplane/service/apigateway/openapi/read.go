@@ -252,10 +252,17 @@ func (r *reader) part(v *document.Value) *document.Value {
 		r.wrong(v, "$ref %s leads nowhere: only parts of the same definition can be referred to", v.Get("$ref").Text)
 		return nil
 	}
-	if r.options.OnlyAccess && value.CallsFunction() {
-		r.wrong(value, "a function of CloudFormation hides this part")
-	}
 	r.search(value)
+	return value
+}
+
+// structure is like part, for a value that must not be computed because Options.OnlyAccess needs its members.
+func (r *reader) structure(v *document.Value, name string) *document.Value {
+	value := r.part(v)
+	if r.options.OnlyAccess && value.CallsFunction() {
+		r.wrong(value, "a function of CloudFormation computes %s", name)
+		return nil
+	}
 	return value
 }
 
@@ -269,10 +276,10 @@ func (r *reader) text(v *document.Value) string {
 		return ""
 	}
 	switch {
+	case r.options.OnlyAccess && v.CallsFunction():
+		return r.literal(v, 0).Canonical()
 	case v.Kind <= document.Text:
 		return v.Text
-	case v.CallsFunction() && r.options.OnlyAccess:
-		return string(JSON(r.literal(v, 0), ""))
 	case v.CallsFunction() && len(v.Fields) == 1:
 		r.wrong(v, "%s is a function of CloudFormation: write its result here", v.Fields[0].Key)
 	default:
@@ -378,7 +385,7 @@ func (r *reader) readPaths() {
 			r.out.at[resource] = f.At
 		}
 		r.place = "paths.'" + f.Key + "'"
-		r.readPath(resource, r.part(f.Value))
+		r.readPath(resource, r.structure(f.Value, r.path))
 	}
 }
 
@@ -444,7 +451,7 @@ func (r *reader) readPath(resource *apigatewayv1.Resource, item *document.Value)
 			r.wrong(f.At, "%s %s is there twice", r.verb, r.path)
 		default:
 			r.place = place + "(" + key + ")"
-			m := r.method(resource, common, r.part(f.Value))
+			m := r.method(resource, common, r.structure(f.Value, r.verb+" "+r.path))
 			r.out.at[m] = f.At
 			if resource.ResourceMethods == nil {
 				resource.ResourceMethods = make(map[string]*apigatewayv1.Method)

@@ -27,7 +27,7 @@ func (r *reader) readSchemes() {
 		schemes, place = r.d.root.Get("components").Get("securitySchemes"), "components.securitySchemes."
 	}
 	for f := range r.fields(schemes) {
-		v := r.part(f.Value)
+		v := r.structure(f.Value, "the security scheme "+f.Key)
 		kind := r.text(v.Get("type"))
 		name := r.text(v.Get("name"))
 		authType := r.text(v.Get(extAuthType))
@@ -68,7 +68,7 @@ func (r *reader) definesAuthorizer(f document.Field, v *document.Value, authType
 
 func (r *reader) authorizer(f document.Field, v *document.Value, header, authType string) *apigatewayv1.Authorizer {
 	m := &apigatewayv1.Authorizer{Id: new(f.Key), Name: new(f.Key)}
-	own := r.part(v.Get(extAuthorizer))
+	own := r.structure(v.Get(extAuthorizer), "the authorizer "+f.Key)
 	authorizerMembers.read(r, own, m)
 	if m.GetType() == jwt {
 		authorizerMembers.closed(r, own, "the authorizer "+f.Key)
@@ -96,6 +96,12 @@ func (r *reader) authorize(m *apigatewayv1.Method, op *document.Value) {
 		security = own
 	}
 	listed, usable := false, false
+	if r.options.OnlyAccess {
+		name := "the security of " + r.verb + " " + r.path
+		for _, v := range append([]*document.Value{security, op.Get(extAuth)}, cmp.Or(security, &document.Value{}).Items...) {
+			r.structure(v, name)
+		}
+	}
 	for requirement := range r.items(security) {
 		for f := range r.fields(requirement) {
 			listed = true
