@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/dataplane/policy"
@@ -123,6 +124,10 @@ func (c *checkCmd) check(name string, text []byte) checkJSON {
 		return answer
 	}
 	add("error", file.withOwnLimit(kind, problems)...)
+	if file.isOfDomain {
+		// These warnings assume the ARNs of an API's methods.
+		warnings = slices.DeleteFunc(warnings, func(p policy.Problem) bool { return p.Class == policy.NeverMatches })
+	}
 	add("warning", warnings...)
 	add("warning", file.foreignStatements()...)
 	return answer

@@ -26,7 +26,7 @@ var containers = []container{
 	{"create-vpc-endpoint", hasKey("VpcEndpoint", "VpcEndpointId"), func(root *document.Value) (policyText, error) {
 		return findInEndpoints([]*document.Value{cmp.Or(root.Get("VpcEndpoint"), root)})
 	}},
-	{"get-domain-name", hasKey("domainNameId"), findInDomainName},
+	{"get-domain-name", isDomainName, findInDomainName},
 	{"get-rest-api", isRestAPI, findInRestAPI},
 	{"OpenAPI", hasKey(policyExtension, "openapi", "swagger"), findInDefinition},
 	{"get-role-policy", hasKey("PolicyDocument"), func(root *document.Value) (policyText, error) {
@@ -100,12 +100,12 @@ func findInRestAPI(root *document.Value) (policyText, error) {
 	})
 }
 
+func isDomainName(root *document.Value) bool {
+	return root.Get("domainNameId") != nil || root.Get("policy") != nil && hasKey("domainName", "domainNameArn")(root)
+}
+
 func findInDomainName(root *document.Value) (policyText, error) {
-	arn := domainOf(textOf(root.Get("domainNameArn")))
-	if arn == "" {
-		return policyText{}, errors.New("the domain name lacks its domainNameArn; pass the whole output of `aws apigateway get-domain-name`")
-	}
-	return policyIn(root.Get("policy"), attachment{kind: "private", domain: arn})
+	return policyIn(root.Get("policy"), attachment{kind: "private", isOfDomain: true, domain: domainOf(textOf(root.Get("domainNameArn")))})
 }
 
 func findInDefinition(root *document.Value) (policyText, error) {

@@ -23,9 +23,11 @@ type description struct {
 	format string
 	// endpointType is empty if the file does not show the type.
 	endpointType string
+	// isTypeHidden is true if a variable stands for the type.
+	isTypeHidden bool
 	content      *statev1.Deployment
-	// hasMethods is false if the file leaves the API's methods out.
-	hasMethods bool
+	// hasMethods is false if the file says nothing about the API's methods, and lacksMethods is true if it takes some from elsewhere.
+	hasMethods, lacksMethods bool
 	// unread holds the parts that may decide access and could not be interpreted. Each key says why, and what to do.
 	unread map[string]string
 }
@@ -69,6 +71,7 @@ func describeDefinition(root *document.Value) description {
 		// The line is left out, because it depends on the length of the policy.
 		problem = located.Message
 	}
+	d.lacksMethods = true
 	d.addUnread(withoutPolicy(root), unreadable, problem)
 	return d
 }
@@ -129,14 +132,17 @@ func compareSurroundings(oldFile, newFile policyFile, isKindGiven bool) (s surro
 	case old.endpointType != "" && changed.endpointType != "":
 		s.compared = append(s.compared, "the endpoint type")
 		s.access = changeOfType(old.endpointType, changed.endpointType)
-	case old.endpointType == changed.endpointType || old.format != changed.format:
+	case old.endpointType == changed.endpointType:
+	case old.isTypeHidden || changed.isTypeHidden:
+		s.doubts = append(s.doubts, "A variable hides the API's endpoint type in one file; "+fromServerless+".")
+	case old.format != changed.format:
 	case changed.endpointType == "":
 		s.doubts = append(s.doubts, "The new file no longer shows that the API is "+old.endpointType+".")
 	case !isKindGiven:
 		s.doubts = append(s.doubts, "Only the new file shows the API's endpoint type. If the type stays the same, name it with --kind.")
 	}
 	s.access = append(s.access, difference.AccessOf(old.statedAlsoBy(changed), changed.statedAlsoBy(old))...)
-	if old.hasMethods && changed.hasMethods {
+	if old.hasMethods && changed.hasMethods && !old.lacksMethods && !changed.lacksMethods {
 		s.compared = append(s.compared, "the methods' authorization")
 	}
 	if old.format != changed.format && (!old.hasMethods || !changed.hasMethods) {

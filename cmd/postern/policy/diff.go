@@ -82,9 +82,12 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 		found.warn(0, found.checker.CheckPartial(options.Given))
 	}
 	var gate evidence.Result
-	if domain := c.domain(oldFile, newFile); domain != "" {
+	switch domain := c.domain(oldFile, newFile); {
+	case domain != "":
 		err = selectDomain(&options, domain, oldFile, newFile)
-	} else {
+	case oldFile.isOfDomain || newFile.isOfDomain:
+		err = cli.Usagef("the domain name lacks its domainNameArn; pass that ARN as --under")
+	default:
 		options.Attachment = c.attachment(g, oldFile, newFile)
 		selectAPI(g, &options, &gate, oldFile, newFile)
 	}

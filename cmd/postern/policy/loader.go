@@ -41,8 +41,9 @@ type attachment struct {
 	isOfRole bool
 	// isQuoted is true if the whole file is a policy in the quoting in which AWS returns it.
 	isQuoted bool
-	// domain is the ARN for which an edge evaluates the policy of a private domain name.
-	domain string
+	// isOfDomain is true for the policy of a private domain name, and domain is the ARN for which an edge evaluates that policy.
+	isOfDomain bool
+	domain     string
 	// describe reads the rest of a file that describes a whole API. It is nil for any other file.
 	describe func() description
 }

@@ -55,7 +55,7 @@ func isShownToApply(doc *policy.Document, o diff.Options) bool {
 	return err == nil && (r.NewlyAllowed != nil || r.NewlyExplicit != nil)
 }
 
-var domainARN = pattern.Lazy(`^(arn:[a-z-]+):(?:apigateway|execute-api):([a-z0-9-]+:\d+:/domainnames/[^/+]+\+\w+)$`)
+var domainARN = pattern.Lazy(`^(arn:[a-z-]+):(?:apigateway|execute-api):([a-z0-9-]+:\d+:/domainnames/[^/+]+\+\w+)/?$`)
 
 // domainOf returns the ARN for which edges evaluate the policy of a private domain name. The argument is that ARN, or the one
 // that API Gateway reports for the name. For any other text, the result is empty.

@@ -259,7 +259,7 @@ func (r *reader) part(v *document.Value) *document.Value {
 // structure is like part, for a value that must not be computed because Options.OnlyAccess needs its members.
 func (r *reader) structure(v *document.Value, name string) *document.Value {
 	value := r.part(v)
-	if r.options.OnlyAccess && value.CallsFunction() {
+	if r.options.OnlyAccess && (value.CallsFunction() || value.Get("Fn::Transform") != nil) {
 		r.wrong(value, "a function of CloudFormation computes %s", name)
 		return nil
 	}
