@@ -39,6 +39,7 @@ import (
 	"github.com/posternhq/postern/internal/channel"
 	"github.com/posternhq/postern/internal/evidence"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )
 
 // Config configures a run.
@@ -104,7 +105,7 @@ type Result struct {
 	Journal  *runner.Journal
 	Verdicts []check.Verdict
 	Outcome  verdict.Outcome
-	// Summary does not affect Outcome, except through the experiment's probes.
+	// Summary affects Outcome only through the experiment's probes, and through the faults that missed the user's program.
 	measure.Summary
 	// Recovery is the last measurement of the experiment's client, or nil.
 	Recovery *application.Recovery
@@ -219,8 +220,13 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	edgeRecord := record
 	var atEdges usertraffic.Collector
 	if cfg.Experiment.Client != nil {
-		s.client = &ownClient{cfg: cfg, cluster: s, abort: ask}
-		edgeRecord = history.New(nil, time.Now, atEdges.Add)
+		s.client = &ownClient{cfg: cfg, cluster: s, ec2: ec2v1.NewEC2Client(conn), abort: ask}
+		edgeRecord = history.New(nil, time.Now, func(l history.Line) {
+			atEdges.Add(l)
+			if l.Kind == history.UserRequest {
+				observer.Measures.AddArrival(l.Target, edgeRecord.Epoch().Add(time.Duration(l.Call)*time.Microsecond))
+			}
+		})
 	}
 	s.users = usertraffic.NewWatcher(edgeRecord, cluster.EdgeAdminAddresses)
 	journal, err := runOnProcesses(ctx, asked, cfg, s, shown)

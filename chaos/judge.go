@@ -30,6 +30,9 @@ func (o *Observer) Judge(e *experiment.Experiment, journal *runner.Journal, cfg 
 	}
 	summary := o.Measures.Summary(journal.FaultSteps())
 	cfg.IsAnswered = e.IsQuestion && slices.ContainsFunc(summary.Effects, func(e measure.Effect) bool { return len(e.Services) > 0 })
+	if cfg.Program != nil {
+		cfg.Program.MissedSteps = summary.MissedSteps()
+	}
 	result := newResult(e, journal, verdicts, cfg)
 	result.Summary = summary
 	return result

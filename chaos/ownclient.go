@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -14,12 +15,14 @@ import (
 	"github.com/posternhq/postern/chaos/runner"
 	"github.com/posternhq/postern/chaos/userprogram"
 	"github.com/posternhq/postern/chaos/verdict"
+	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )
 
 // ownClient runs the user's program throughout an experiment on real processes.
 type ownClient struct {
 	cfg     Config
 	cluster clusterUnderTest
+	ec2     ec2v1.EC2Client
 	// load provides the API of {{url}}. It is nil if the run has no load, and loadConfig then describes the cluster.
 	load       *load.Load
 	loadConfig load.Config
@@ -32,11 +35,15 @@ type ownClient struct {
 }
 
 // start implements runner.Config.StartClient.
-func (o *ownClient) start(ctx context.Context, c experiment.Client) (stop func(), err error) {
+func (o *ownClient) start(ctx context.Context, c experiment.Client) (stop func(*runner.Journal), err error) {
 	if c, err = o.complete(ctx, c); err != nil {
 		return nil, err
 	}
-	place := userprogram.Place{Client: c, Environment: o.cluster.Environment(o.cfg.Binary)}
+	return o.startAt(ctx, userprogram.Place{Client: c, Environment: o.cluster.Environment(o.cfg.Binary)})
+}
+
+// startAt starts the program, and waits for its first successes.
+func (o *ownClient) startAt(ctx context.Context, place userprogram.Place) (stop func(*runner.Journal), err error) {
 	program, err := userprogram.Open(ctx, o.cfg.Enter, place)
 	if err != nil {
 		return nil, err
@@ -58,10 +65,10 @@ func (o *ownClient) start(ctx context.Context, c experiment.Client) (stop func()
 		return nil, err
 	}
 	go o.abortOnEarlyExit(recording)
-	return func() {
+	return func(j *runner.Journal) {
 		// A rollback may have deleted what the program calls.
 		if len(o.cfg.Experiment.Rollbacks) == 0 {
-			recording.AwaitRecovery(ctx)
+			recording.AwaitRecovery(ctx, func() bool { return o.cluster.Measures.IsProgramRecovering(j.FaultSteps()) })
 		}
 		end()
 	}, nil
@@ -102,6 +109,12 @@ func (o *ownClient) complete(ctx context.Context, c experiment.Client) (_ experi
 		}
 	}
 	c.From = cmp.Or(c.From, "default")
+	if c.From == "default" && o.load == nil {
+		// An account gets its default VPC with its first call of EC2.
+		if _, err := o.ec2.DescribeVpcs(ctx, &ec2v1.DescribeVpcsRequest{}); err != nil {
+			return c, fmt.Errorf("find the default VPC: %w", err)
+		}
+	}
 	// The program's own DNS cache is part of the question.
 	c.Cache = cmp.Or(c.Cache, experiment.NoCache)
 	return application.ResolveNames(ctx, o.cluster.network.admin, c)

@@ -13,7 +13,9 @@ type Sample struct {
 	Sent, Ended int64
 	// IsUntimed is true if the request was sent at some time after Sent. Its Latency is then only a pause between two results.
 	IsUntimed bool
-	result    result
+	// IsAtClient is true if the user's program has reported the request.
+	IsAtClient bool
+	result     result
 }
 
 type result uint8
@@ -27,7 +29,7 @@ const (
 )
 
 func sampleOf(l history.Line) Sample {
-	s := Sample{Sent: l.Call, Ended: l.Return, IsUntimed: l.IsUntimed}
+	s := Sample{Sent: l.Call, Ended: l.Return, IsUntimed: l.IsUntimed, IsAtClient: l.Target == history.AtClient}
 	switch {
 	case l.Outcome == history.OK:
 		s.result = succeeded

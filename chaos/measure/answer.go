@@ -26,7 +26,7 @@ func (s Summary) Answer() []string {
 	lines := []string{}
 	isSimple := len(s.Effects) == 1 && (s.program == nil || s.program.failedEarly == 0)
 	for _, e := range s.episodes {
-		switch parts, wasNoticed := e.describe(s.program); {
+		switch parts, wasNoticed := e.describe(s.program, isSimple); {
 		case len(parts) == 0:
 			return lines
 		case isSimple:
@@ -51,11 +51,12 @@ func (s Summary) Answer() []string {
 }
 
 // describe returns the text about the user's program, if there is one, and the text about the other clients.
-func (e Effect) describe(program *programTotals) (parts []string, wasNoticed bool) {
+// isWholeRun is true if the text stands for the whole run.
+func (e Effect) describe(program *programTotals, isWholeRun bool) (parts []string, wasNoticed bool) {
 	prefix := ""
 	if len(e.Services) > 0 && e.Services[0].IsAtClient {
 		var text string
-		text, wasNoticed = program.describeEpisode(e, e.Services[0])
+		text, wasNoticed = program.describeEpisode(e, e.Services[0], isWholeRun)
 		parts = append(parts, text)
 		prefix = "Built-in load: "
 		e.Services = e.Services[1:]
@@ -71,6 +72,8 @@ func (e Effect) describeServices() (text string, wasNoticed bool) {
 	var sentences, unaffected, unknown []string
 	for _, s := range e.Services {
 		switch said := s.describeDamage(); {
+		case s.Recovery.State == NotExposed:
+			sentences = append(sentences, wording.Capitalized(s.Label)+" bypassed DNS, so they do not show the fault's effect.")
 		case said != "" && !s.IsIncomplete:
 			sentences = append(sentences, said+s.describeLateRecovery(e))
 		case s.Recovery.State == RecoveryUnknown || s.wasSlowAlready():

@@ -38,6 +38,9 @@ type Effect struct {
 	HasLaterFaults bool `json:"includes_later_faults,omitempty"`
 	// Services omits the kinds of requests that nobody has sent.
 	Services []ServiceEffect `json:"services"`
+
+	// stopsEdges is true if the fault acts on the processes of edges, or on their links to the clients.
+	stopsEdges bool
 }
 
 // ServiceEffect is what the clients of one service saw around a fault.
@@ -97,6 +100,7 @@ func (s *Set) effectOf(f Fault, samples map[string][]calls.Sample, horizon int64
 		From:           microseconds(f.During().From),
 		HasLaterFaults: f.AloneUntil > 0,
 		Services:       []ServiceEffect{},
+		stopsEdges:     slices.ContainsFunc(f.starts, stopsEdges),
 	}
 	if to := f.During().To; to != Ongoing {
 		e.To = new(microseconds(to))
@@ -122,8 +126,15 @@ func (s *Set) effectOf(f Fault, samples map[string][]calls.Sample, horizon int64
 		if effect.IsIncomplete {
 			effect.Recovery = Recovery{State: RecoveryUnknown}
 		}
+		if effect.Recovery.State == Unaffected && s.hasMissed(f, effect) {
+			effect.Recovery.State = NotExposed
+		}
 		for period, w := range f.Periods {
 			figures := figuresOf(s.Calls.StatsIn(service.Group, w))
+			if effect.IsAtClient && figures.Max != nil {
+				// A program knows how long its failures took, and a longer timeout shows nowhere else.
+				figures.Max = &Latency{Time: staleness.Duration(longestIn(w, all))}
+			}
 			if figures.Requests >= MinRequests {
 				figures.Rate = rateIn(w, all, service.Group != calls.Own)
 			}
@@ -164,6 +175,15 @@ func figuresOf(stats calls.Stats) Figures {
 		f.ErrorPercent = new(stats.ErrorRate())
 	}
 	return f
+}
+
+func longestIn(w calls.Window, samples []calls.Sample) (longest time.Duration) {
+	for _, s := range samples {
+		if w.Contains(s) {
+			longest = max(longest, s.Latency())
+		}
+	}
+	return longest
 }
 
 // minRest is the shortest pause that can be a rest of a simulation's load.

@@ -85,6 +85,7 @@ func hasSettled(f Fault, at int64, samples map[string][]calls.Sample) bool {
 // joinedWith returns one fault that covers the time of f and of a later fault.
 func (f Fault) joinedWith(later Fault) Fault {
 	f.Slows = f.Slows && later.Slows
+	f.starts = slices.Concat(f.starts, later.starts)
 	return f.endingAt(max(f.During().To, later.During().To))
 }
 

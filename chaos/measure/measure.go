@@ -28,12 +28,19 @@ type Set struct {
 	hasClient atomic.Bool
 	// hasClientExited is set if that program has ended by itself.
 	hasClientExited atomic.Bool
-	dnsDelays       atomic.Pointer[DNSDelays]
+	// programEnd is the time at which that program ended.
+	programEnd atomic.Int64
+	dnsDelays  atomic.Pointer[DNSDelays]
+	// bypassesDNS is set if the built-in load calls its API without looking up its name.
+	bypassesDNS atomic.Bool
 
 	mu sync.Mutex
 	// faultStarts and faultEnds hold the history's Fault and Healed lines.
 	faultStarts []history.Line
 	faultEnds   []history.Line
+	// arrivals holds, for each edge, the times at which it received the program's requests.
+	arrivals map[string][]int64
+	failures Failures
 }
 
 // Add adds the next line of the history.
@@ -48,7 +55,13 @@ func (s *Set) Add(l history.Line) {
 		s.faultStarts = append(s.faultStarts, l)
 	case history.UserRequest:
 		s.hasClient.Store(l.Target == history.AtClient)
+		if l.Target == history.AtClient && l.Outcome != history.OK {
+			s.failures.Add(Failure{Count: 1, Example: l.Error})
+		}
+	case history.WithoutDNS:
+		s.bypassesDNS.Store(true)
 	case history.ClientEnd:
+		s.programEnd.Store(l.Return)
 		s.hasClientExited.Store(l.Error != "")
 	case history.Healed:
 		s.faultEnds = append(s.faultEnds, l)
@@ -65,6 +78,8 @@ type Summary struct {
 	MoreEffects int
 	Staleness   staleness.Summary
 	Leadership  leadership.Summary
+	// Failures lists the failures that the user's program has reported.
+	Failures Failures
 
 	episodes []episode
 	// program is nil unless the user's program has reported its requests.
@@ -82,6 +97,9 @@ func (s *Set) Summary(steps []Step) Summary {
 		Staleness:   s.Staleness.Summary(),
 		Leadership:  s.Leadership.Summary(),
 	}
+	s.mu.Lock()
+	summary.Failures = slices.Clone(s.failures)
+	s.mu.Unlock()
 	samples := map[string][]calls.Sample{}
 	for _, service := range Services {
 		samples[service.Group] = s.Calls.SamplesOf(service.Group)

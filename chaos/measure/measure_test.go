@@ -112,7 +112,7 @@ func TestRecovery(t *testing.T) {
 		{"errors that outlive the fault", failing(5000, 13_000), "8.06s (3.06s after the fault)"},
 		{"errors that begin late", failing(8000, 9000), "4.06s"},
 		{"errors to the end", failing(5000, 20_000), "not within 14.95s"},
-		{"a few successes at the end", failing(5000, 19_500), "not within 14.45s"},
+		{"a few successes at the end", failing(5000, 19_500), "not within 14.56s"},
 		{"an unrelated hiccup", stalled(14_000, 14_400), "unaffected"},
 		{"errors before the fault", failing(1000, 2000), "unaffected"},
 		{"a small slowdown", slowed(5000, 10_000, 80), "unaffected"},
@@ -123,7 +123,7 @@ func TestRecovery(t *testing.T) {
 		{"a hiccup after a slow third", both(partlySlowed(6200, 10_000, 300), stalled(14_000, 14_400)), "4.96s"},
 		{"a slowdown after slow errors", both(both(failing(0, 2000), slowed(0, 2000, 900)), slowed(5000, 8000, 150)), "3.06s"},
 		{"slow requests without earlier ones", both(silent(0, 5000), slowed(0, 20_000, 300)), "unaffected"},
-		{"a slowdown to the end", slowed(5000, 20_000, 300), "not within 14.95s"},
+		{"a slowdown to the end", slowed(5000, 20_000, 300), "not within 15.26s"},
 		{"two requests", silent(5200, 20_000), "too few requests"},
 		{"requests only after the fault", silent(5000, 12_000), "too few requests"},
 		{"requests only late in the fault", silent(5000, 8000), "too few requests"},
@@ -312,16 +312,18 @@ func TestAnswerAboutAProgram(t *testing.T) {
 	}{
 		{failing(0, 0), false, "None of your 200 requests failed."},
 		{failing(5000, 9100), false, "41 of your 200 requests failed, for 4.01s."},
-		{failing(5000, 20_000), true, "150 of your 200 requests failed, for 14.91s. They had not recovered 9.95s after the fault."},
+		{failing(5000, 20_000), true, "150 of your 200 requests failed, for 14.91s. They had not recovered 9.96s after the fault."},
 		{failing(4000, 6000), false, `20 of your 200 requests failed, 10 of them before any fault. ` +
-			`Under "": 10 of your 200 requests failed, for 910ms.`},
+			`Under "a": 10 of your 50 requests failed, for 910ms.`},
 		{slowed(5000, 10_000, 40), false, "None of your 200 requests failed, but they slowed from 10ms to 50ms."},
 		{stalled(5000, 10_000), false, "None of your 200 requests failed, but 49 took longer than usual, up to 4.96s."},
 		{stalled(5000, 10_000), true, "None of your 200 requests failed, but up to 4.96s passed between two results."},
 		{slowed(7000, 7100, 300), false, "None of your 200 requests failed, and the slowest success took 310ms."},
 		{silent(5000, 12_000), false, "None of your 130 requests failed, but too few of them met the fault to show its effect."},
 	} {
-		summary := recordAt(history.AtClient, c.isUntimed, c.respond).Summary([]Step{step(5, 10)})
+		only := step(5, 10)
+		only.Fault = "a"
+		summary := recordAt(history.AtClient, c.isUntimed, c.respond).Summary([]Step{only})
 		if got := strings.Join(summary.Answer(), " "); got != c.want {
 			t.Errorf("got %q, want %q", got, c.want)
 		}
@@ -396,7 +398,7 @@ func TestAnswersAboutUnusualRuns(t *testing.T) {
 		"stopped for 1.91s, and 20 of 20 failed.":    record(both(failing(5000, 7000), silent(7000, 20_000))).Summary(one),
 		"1 of your 50 requests failed.":              record(both(silent(0, 5000), failing(7000, 7100))).Summary(one),
 		"They recovered only 3.06s after":            record(slowed(5000, 13_000, 150)).Summary(one),
-		"Some were still slower 9.95s after":         record(slowed(5000, 20_000, 150)).Summary(one),
+		"Some were still slower 10.11s after":        record(slowed(5000, 20_000, 150)).Summary(one),
 		`Under "": Your requests slowed`:             record(slowed(2000, 12_000, 300)).Summary([]Step{slowdown, step(8, 12)}),
 		`and "": Your requests slowed from 10ms`:     record(slowed(2000, 12_000, 40)).Summary([]Step{slowdown, step(8, 12)}),
 	} {

@@ -39,6 +39,10 @@ type Fault struct {
 	AloneUntil int64
 	// horizon is the start of the first fault after this fault's end.
 	horizon int64
+	// programEnd is the time until which the user's program was watched, or 0 while it runs.
+	programEnd int64
+	// starts holds the fault's Fault line, if the history has one. A joined fault has several.
+	starts []history.Line
 }
 
 // During returns the window in which the fault may have been in force.
@@ -57,8 +61,13 @@ func (s *Set) Faults(steps []Step) []Fault {
 	var faults []Fault
 	changes := []int64{0, Ongoing}
 	for _, step := range steps {
-		during := s.windowOf(step)
-		faults = append(faults, Fault{Step: step, Periods: map[experiment.Period]calls.Window{experiment.PeriodDuring: during}})
+		during, starts := s.windowOf(step)
+		faults = append(faults, Fault{
+			Step:       step,
+			Periods:    map[experiment.Period]calls.Window{experiment.PeriodDuring: during},
+			programEnd: s.programEnd.Load(),
+			starts:     starts,
+		})
 		changes = append(changes, during.From, during.To)
 	}
 	slices.SortStableFunc(faults, func(a, b Fault) int { return cmp.Compare(a.During().From, b.During().From) })
@@ -102,10 +111,10 @@ func (f *Fault) findPeriods(parts []calls.Window, earlier, later []Fault) {
 	}
 }
 
-// windowOf returns the time in which a step's fault may have been in force. The history has more exact times than the step,
+// windowOf returns the time in which a step's fault may have been in force, and its Fault line. The history has more exact times than the step,
 // which may first have waited for a leader. Faults of the user's programs are not in the history.
-func (s *Set) windowOf(step Step) calls.Window {
-	w := calls.Window{From: s.Offset(step.Start), To: Ongoing, IsFaulty: true}
+func (s *Set) windowOf(step Step) (w calls.Window, starts []history.Line) {
+	w = calls.Window{From: s.Offset(step.Start), To: Ongoing, IsFaulty: true}
 	if !step.Cleared.IsZero() {
 		w.To = s.Offset(step.Cleared)
 	}
@@ -115,7 +124,7 @@ func (s *Set) windowOf(step Step) calls.Window {
 	own := s.faultStarts[first:]
 	own = own[:sort.Search(len(own), func(i int) bool { return own[i].Call > s.Offset(step.End) })]
 	if len(own) == 0 {
-		return w
+		return w, nil
 	}
 	// Several steps can run at the same instant, so the fault's text decides if it matches.
 	start := own[max(slices.IndexFunc(own, func(l history.Line) bool { return l.Value == step.Fault }), 0)]
@@ -126,5 +135,5 @@ func (s *Set) windowOf(step Step) calls.Window {
 			break
 		}
 	}
-	return w
+	return w, []history.Line{start}
 }

@@ -31,28 +31,31 @@ func totalsOf(samples []calls.Sample, faults []Fault) *programTotals {
 	return t
 }
 
-func (t *programTotals) describeFailures(count int) string {
+func (t *programTotals) describeFailures(count, requests int) string {
 	if count == 0 && t.hasExited {
 		return fmt.Sprintf("Your program exited after %d successes", t.requests-t.failed)
 	}
 	if count == 0 {
-		return fmt.Sprintf("None of your %d requests failed", t.requests)
+		return fmt.Sprintf("None of your %d requests failed", requests)
 	}
-	return fmt.Sprintf("%d of your %d requests failed", count, t.requests)
+	return fmt.Sprintf("%d of your %d requests failed", count, requests)
 }
 
 // describeRun returns a sentence about the whole run.
 func (t *programTotals) describeRun() string {
 	if t.failedEarly > 0 {
-		return fmt.Sprintf("%s, %d of them before any fault.", t.describeFailures(t.failed), t.failedEarly)
+		return fmt.Sprintf("%s, %d of them before any fault.", t.describeFailures(t.failed, t.requests), t.failedEarly)
 	}
-	return t.describeFailures(t.failed) + "."
+	return t.describeFailures(t.failed, t.requests) + "."
 }
 
 // describeEpisode returns the sentences about the program's requests in one episode.
-func (t *programTotals) describeEpisode(e Effect, s ServiceEffect) (text string, wasNoticed bool) {
+func (t *programTotals) describeEpisode(e Effect, s ServiceEffect, isWholeRun bool) (text string, wasNoticed bool) {
 	d := s.damage
-	text = t.describeFailures(d.failed)
+	text = t.describeFailures(d.failed, d.requests)
+	if isWholeRun {
+		text = t.describeFailures(d.failed, t.requests)
+	}
 	conjunction := ", but "
 	if d.failed > 0 {
 		conjunction = ", and "
@@ -61,6 +64,8 @@ func (t *programTotals) describeEpisode(e Effect, s ServiceEffect) (text string,
 		text += fmt.Sprint(", for ", staleness.Duration(d.failing))
 	}
 	switch slowest := staleness.Duration(d.slowest); {
+	case s.Recovery.State == NotExposed:
+		text += conjunction + "they never met the fault, because their connections led to another edge"
 	case d.isUntimed && d.hasOutliers:
 		text += conjunction + fmt.Sprintf("up to %v passed between two results", slowest)
 	case s.hasSlowed():

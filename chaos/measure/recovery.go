@@ -21,6 +21,8 @@ const (
 	NotRecovered RecoveryState = "not recovered"
 	// RecoveryUnknown means that too few requests were sent.
 	RecoveryUnknown RecoveryState = "too few requests"
+	// NotExposed means that the requests took a path that the fault did not touch, although other paths lead through it.
+	NotExposed RecoveryState = "not exposed"
 )
 
 // Recovery describes how long a fault has affected a group of requests.
@@ -63,6 +65,13 @@ const (
 // RecoveryOf measures the recovery of a group of requests from a fault.
 func (s *Set) RecoveryOf(f Fault, group string) Recovery {
 	return recoveryOf(f, s.Calls.SamplesOf(group))
+}
+
+// IsProgramRecovering reports whether the user's program has yet to show that it has recovered from the last of the steps.
+func (s *Set) IsProgramRecovering(steps []Step) bool {
+	samples := s.Calls.SamplesOf(calls.Own)
+	faults := s.Faults(steps)
+	return len(faults) > 0 && recoveryUntil(faults[len(faults)-1], Ongoing, samples).State == NotRecovered
 }
 
 // recoveryOf separates the effect of a fault from that of the faults that began while it lasted. If the requests were not normal
@@ -125,11 +134,12 @@ func longestPause(w calls.Window, samples []calls.Sample) (longest int64) {
 	return longest
 }
 
-// recoveryUntil finds the last request that a fault has affected before the horizon. The clients have recovered with the first
-// success among that request and the later ones.
+// recoveryUntil finds the last request that a fault has affected before the horizon, and the time at which the clients recovered
+// from it.
 //
 // A failed request always counts as affected. A busy machine delays single requests at any time, so a slow request counts only if
 // it follows the start of the fault or another affected request closely, or if the fault has slowed a share of all requests.
+// A program's request also counts if it hung during the fault, because a program that hangs sends too few requests for a share.
 func recoveryUntil(f Fault, horizon int64, all []calls.Sample) Recovery {
 	during := f.During()
 	samples := slices.DeleteFunc(slices.Clone(all), func(s calls.Sample) bool { return s.Ended < during.From || s.Ended >= horizon })
@@ -140,7 +150,8 @@ func recoveryUntil(f Fault, horizon int64, all []calls.Sample) Recovery {
 	last := -1
 	affectedUntil := during.From
 	for i, s := range samples {
-		isDueToFault := s.Sent-affectedUntil < closely || slowsShare && during.Contains(s)
+		hasHung := s.IsAtClient && s.Latency()-StableTime > limit
+		isDueToFault := s.Sent-affectedUntil < closely || (slowsShare || hasHung) && during.Contains(s)
 		if s.IsError() || s.Latency() > limit && isDueToFault {
 			last = i
 			affectedUntil = max(affectedUntil, s.Ended)
@@ -156,23 +167,38 @@ func recoveryUntil(f Fault, horizon int64, all []calls.Sample) Recovery {
 		return r
 	}
 	r.State = NotRecovered
-	recoveredAt := samples[last].Sent
+	normalSince := samples[last].Sent
 	if samples[last].IsUntimed && samples[last].Latency() > limit {
 		// The program has been silent until then.
-		recoveredAt = samples[last].Ended
+		normalSince = samples[last].Ended
 	}
-	if len(normal) >= stableRequests && normal[len(normal)-1].Sent-recoveredAt >= StableTime.Microseconds() {
+	if len(normal) >= stableRequests && normal[len(normal)-1].Sent-normalSince >= StableTime.Microseconds() {
 		r.State = Recovered
-		recoveredAt = Ongoing
-		for _, s := range samples[last:] {
-			if !s.IsError() {
-				recoveredAt = min(recoveredAt, s.Ended)
-			}
-		}
+	}
+	recoveredAt, hasSucceeded := firstSuccess(samples[last:])
+	switch {
+	case samples[last].IsAtClient && hasSucceeded:
+		// The runs of a program overlap, so a new run can succeed while an earlier run still waits.
+		recoveredAt = max(recoveredAt, affectedUntil)
+	case samples[last].IsAtClient:
+		recoveredAt = max(min(f.programEnd, horizon), affectedUntil)
+	case !hasSucceeded:
+		recoveredAt = normalSince
 	}
 	r.Time = microseconds(max(recoveredAt-during.From, 0))
 	r.AfterEnd = microseconds(max(recoveredAt-during.To, 0))
 	return r
+}
+
+// firstSuccess returns the earliest time at which one of the requests ended with a success.
+func firstSuccess(samples []calls.Sample) (at int64, found bool) {
+	at = Ongoing
+	for _, s := range samples {
+		if !s.IsError() {
+			at = min(at, s.Ended)
+		}
+	}
+	return at, at != Ongoing
 }
 
 // hasSlowShare reports whether the requests of a window exceeded a latency again and again, as they do if one of several zones is

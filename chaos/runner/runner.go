@@ -59,7 +59,7 @@ type Config struct {
 	// is complete, so that requests which only prepare the experiment do not count.
 	WatchTraffic func(ctx context.Context) (stop func())
 	// StartClient, if set, starts the experiment's client after the programs that it may need, and waits for its first successes.
-	StartClient func(context.Context, experiment.Client) (stop func(), err error)
+	StartClient func(context.Context, experiment.Client) (stop func(*Journal), err error)
 	// MeasureRecovery answers the recovery probes. It is nil if the experiment has no client.
 	MeasureRecovery func(ctx context.Context, bound time.Duration) (time.Duration, error)
 	// AwaitRecovery, if set, waits until restarted processes are ready. It does not wait while a fault is in force.
@@ -178,7 +178,7 @@ func (r *execution) runBesideClient(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		defer stop()
+		defer stop(r.journal)
 	}
 	r.runPhases(ctx)
 	return nil

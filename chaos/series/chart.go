@@ -12,46 +12,73 @@ import (
 	"github.com/posternhq/postern/internal/display/chart"
 )
 
-// Chart draws a figure over the values. If nothing is varied, it draws the runs from the lowest to the highest.
+// Chart draws a figure over the values, beside the baseline if there is one. If nothing is varied, it draws the runs from the
+// lowest to the highest.
 func (s *Summary) Chart(row Row) *chart.Drawing {
-	highest := slices.MaxFunc(row.Cells, func(a, b Cell) int { return cmp.Compare(a.Max, b.Max) }).Max
+	p := chart.Plot{Title: row.Name, X: chart.LinearAxis("percent of the runs", 100)}
+	own := chart.Trace{Label: fmt.Sprintf("%d runs, from the lowest to the highest", row.Cells[0].Runs), Style: chart.Series(0)}
+	if s.Varied != "" {
+		p.X = s.valueAxis()
+		own.Label = "median, with the range of the runs"
+	}
+	p.Traces = []chart.Trace{own}
+	cells := [][]Cell{s.cellsToDraw(s.Series, row.Figure)}
+	if s.baseline != nil {
+		p.Traces = append(p.Traces, chart.Trace{Label: "baseline", Style: chart.Series(1)})
+		cells = append(cells, s.cellsToDraw(s.baseline, row.Figure))
+	}
+	highest := 0.0
+	for _, c := range slices.Concat(cells...) {
+		highest = max(highest, c.Max)
+	}
 	scale := 1.0
 	caption := map[Unit]string{Milliseconds: "milliseconds", Percent: "percent", PerSecond: "per second", Unknown: "value"}[row.Unit]
 	if row.Unit == Milliseconds && highest > 2000 {
 		scale = 0.001
 		caption = "seconds"
 	}
-	p := chart.Plot{Title: row.Name, Y: chart.LinearAxis(caption, 1.1*scale*highest)}
-	trace := chart.Trace{Label: "median, with the range of the runs", Style: chart.Series(0)}
-	add := func(x float64, c Cell) {
-		point := chart.Point{X: x, Y: scale * c.Median}
-		if c.Runs == 0 {
-			point.Y = math.NaN()
-		}
-		trace.Points = append(trace.Points, point)
-		trace.Spreads = append(trace.Spreads, chart.Band{From: scale * c.Min, To: scale * c.Max})
-		trace.IsLowerBound = append(trace.IsLowerBound, c.isLowerBound())
-	}
-	if s.Varied == "" {
-		readings := s.readings("", row.Name)
-		slices.SortFunc(readings, func(a, b Reading) int { return cmp.Compare(a.Value, b.Value) })
-		p.X = chart.LinearAxis("percent of the runs", 100)
-		trace.Label = fmt.Sprintf("%d runs, from the lowest to the highest", len(readings))
-		for i, r := range readings {
-			cell := Cell{Runs: 1, Median: r.Value, Min: r.Value, Max: r.Value}
-			if r.IsLowerBound {
-				cell.LowerBounds = 1
+	p.Y = chart.LinearAxis(caption, 1.1*scale*highest)
+	for i, line := range cells {
+		for j, c := range line {
+			x := 100 * float64(j+1) / float64(len(line))
+			if s.Varied != "" {
+				x = p.X.Ticks[j].At
 			}
-			add(100*float64(i+1)/float64(len(readings)), cell)
-		}
-	} else {
-		p.X = s.valueAxis()
-		for i, cell := range row.Cells {
-			add(p.X.Ticks[i].At, cell)
+			addPoint(&p.Traces[i], x, c, scale)
 		}
 	}
-	p.Traces = []chart.Trace{trace}
 	return p.Draw()
+}
+
+// cellsToDraw returns a cell for each value of the summary, from the given runs. If nothing is varied, each run gets a cell.
+func (s *Summary) cellsToDraw(runs *Series, f Figure) (cells []Cell) {
+	if s.Varied != "" {
+		measured := runs.rowOf(f).Cells
+		for _, value := range s.Values {
+			// A baseline that varies nothing has one cell for all values.
+			cells = append(cells, measured[max(slices.Index(runs.Values, value), 0)])
+		}
+		return cells
+	}
+	for _, r := range runs.readings("", f.Name) {
+		cell := Cell{Runs: 1, Median: r.Value, Min: r.Value, Max: r.Value}
+		if r.IsLowerBound {
+			cell.LowerBounds = 1
+		}
+		cells = append(cells, cell)
+	}
+	slices.SortFunc(cells, func(a, b Cell) int { return cmp.Compare(a.Median, b.Median) })
+	return cells
+}
+
+func addPoint(trace *chart.Trace, x float64, c Cell, scale float64) {
+	point := chart.Point{X: x, Y: scale * c.Median}
+	if c.Runs == 0 {
+		point.Y = math.NaN()
+	}
+	trace.Points = append(trace.Points, point)
+	trace.Spreads = append(trace.Spreads, chart.Band{From: scale * c.Min, To: scale * c.Max})
+	trace.IsLowerBound = append(trace.IsLowerBound, c.isLowerBound())
 }
 
 // minTickDistance is the part of an axis that a label needs.

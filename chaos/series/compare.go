@@ -9,6 +9,7 @@ import (
 
 	"github.com/posternhq/postern/chaos/estimate"
 	"github.com/posternhq/postern/chaos/measure"
+	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/evidence"
 )
 
@@ -40,6 +41,8 @@ type Difference struct {
 	Limit *float64 `json:"limit,omitempty"`
 	// isOpen is true if most new values are only lower bounds, and wasOpen if most values of the baseline are.
 	isOpen, wasOpen bool
+	// isExcused is true if a figure other than the main one exceeds the user's percentage, so that only its resolution lets it pass.
+	isExcused bool
 }
 
 // CheckBaseline returns an error if the series cannot be compared with a baseline.
@@ -71,6 +74,7 @@ func (s *Series) SummarizeAgainst(baseline *Series, main string, maxWorse *float
 		main = rows[0].Name
 	}
 	summary := s.Summarize(main)
+	summary.baseline = baseline
 	summary.compare(baseline, named, maxWorse)
 	if baseline.Title != s.Title {
 		summary.Sentence += fmt.Sprintf(" The baseline is another experiment, %q.", baseline.Title)
@@ -110,17 +114,38 @@ func (s *Summary) compare(baseline *Series, named string, maxWorse *float64) {
 			d := worseDifferenceOf(row.Figure, value, before, after, maxWorse)
 			if gate != nil && (isRequired || row.isHigherWorse()) {
 				d.Limit = new(d.limitAt(*maxWorse))
-				s.checkLimit(gate, d, isRequired, row.Name == named)
+				d.isExcused = i > 0 && d.Interval != nil && d.Interval.Low > math.Abs(d.Baseline)**maxWorse/100
+				s.checkLimit(gate, d, *maxWorse, isRequired, row.Name == named)
 			}
 			s.Differences = append(s.Differences, d)
 		}
 	}
 	if gate != nil {
 		s.requireProbesOf(baseline, gate)
-		s.Sentence += " " + gate.Detail
+		s.addGate(gate)
 	} else if len(s.Differences) > 0 {
 		worse := max(slices.IndexFunc(s.Differences, func(d Difference) bool { return d.Change == Worse }), 0)
 		s.Sentence += " " + s.describe(s.Differences[worse])
+	}
+}
+
+// addGate completes the sentence, which must begin with the reason for the exit code.
+func (s *Summary) addGate(gate *evidence.Requirement) {
+	haveRunsPassed := !slices.ContainsFunc(s.Runs, func(run Run) bool { return run.Status != evidence.Observed })
+	if gate.Status == evidence.Failed && s.FirstFailure == nil || gate.Status == evidence.Missing && haveRunsPassed {
+		s.Sentence = gate.Detail + " Apart from that comparison: " + s.Sentence
+	} else {
+		s.Sentence += " " + gate.Detail
+	}
+	// Detail describes one figure, but a larger limit of another figure can also be the reason for a pass.
+	var excused []string
+	for _, d := range s.Differences {
+		if d.isExcused {
+			excused = append(excused, fmt.Sprintf("+%s for %s", d.Unit.Format(*d.Limit), s.subject(d.Name, d.Value)))
+		}
+	}
+	if len(excused) > 0 && gate.Status == evidence.Observed {
+		s.Sentence += " To allow for chance, the limit is " + wording.List(excused) + "."
 	}
 }
 
@@ -182,6 +207,10 @@ func (d Difference) limitAt(percent float64) float64 {
 }
 
 func differenceOf(f Figure, value string, before, after []Reading) Difference {
+	if f.Unit == Percent && slices.Max(valuesOf(before)) == 0 {
+		// Chance moves the ends of an outage, but does not create one.
+		f.Resolution = 0
+	}
 	d := Difference{
 		Figure:   f,
 		Value:    value,
@@ -237,11 +266,14 @@ func (d Difference) statusOfLimit() evidence.Status {
 	return size.AtMost(*d.Limit)
 }
 
-func (s *Summary) checkLimit(gate *evidence.Requirement, d Difference, isRequired, isNamed bool) {
+func (s *Summary) checkLimit(gate *evidence.Requirement, d Difference, percent float64, isRequired, isNamed bool) {
 	status := d.statusOfLimit()
 	limit := "±" + d.Unit.Format(*d.Limit)
 	if d.isHigherWorse() {
 		limit = "+" + d.Unit.Format(*d.Limit)
+	}
+	if *d.Limit > math.Abs(d.Baseline)*percent/100 {
+		limit += fmt.Sprintf(" instead of %g%%, because the runs cannot tell a smaller change from chance", percent)
 	}
 	found := fmt.Sprintf("%s changed by %s, and the limit is %s", s.subject(d.Name, d.Value), d.describeInterval(), limit)
 	switch {

@@ -99,7 +99,8 @@ const (
 	slowestResolution = 100
 )
 
-const coarsestErrorResolution = 10
+// probeErrorResolution is half of the step to which a probe rounds a share of errors.
+const probeErrorResolution = 0.05
 
 // writesStopped names the longest time in which no node acknowledged a write.
 const writesStopped = "writes stopped"
@@ -154,6 +155,9 @@ func figureOf(probe verdict.Probe) Figure {
 	case p.IsErrorRate():
 		f.Unit = Percent
 		f.Resolution = 1
+		if p.Calls == calls.Own {
+			f.Resolution = probeErrorResolution
+		}
 	case p.Quantile > 0:
 		f.Resolution = medianResolution
 	default:
@@ -162,7 +166,8 @@ func figureOf(probe verdict.Probe) Figure {
 	return f
 }
 
-// readingsOf returns the figures of a run. It skips the faults that are only the background of another fault.
+// readingsOf returns the figures of a run. It skips the faults that are only the background of another fault, and the
+// requests that went around a fault.
 func readingsOf(probes []verdict.Probe, summary measure.Summary) []Reading {
 	var l readingList
 	for _, probe := range probes {
@@ -172,7 +177,7 @@ func readingsOf(probes []verdict.Probe, summary measure.Summary) []Reading {
 	}
 	for _, effect := range summary.Effects {
 		for _, service := range effect.Services {
-			if !service.Recovery.IsBackground && !service.IsIncomplete {
+			if !service.Recovery.IsBackground && !service.IsIncomplete && service.Recovery.State != measure.NotExposed {
 				l.addRecovery(effect, service)
 				l.addPeriod(service, experiment.PeriodDuring, ordinary)
 				l.addPeriod(service, experiment.PeriodAfter, detail)
@@ -224,12 +229,13 @@ func (l *readingList) addPeriod(service measure.ServiceEffect, period experiment
 	if f.ErrorPercent == nil {
 		return
 	}
-	twoRequests := max(200/float64(f.Requests), 1)
-	if service.IsAtClient {
-		// A program that hangs sends so few requests that any share of errors would be within the resolution.
-		twoRequests = min(twoRequests, coarsestErrorResolution)
+	// The built-in load only samples an outage, so the request at each of its ends can go either way. The user's requests are
+	// no sample, and each additional failure counts.
+	uncertainRequests := 2.0
+	if service.Group == calls.Own || service.IsAtClient {
+		uncertainRequests = 0.5
 	}
-	l.add(figure("errors", Percent, prominence, twoRequests), *f.ErrorPercent, false)
+	l.add(figure("errors", Percent, prominence, 100*uncertainRequests/float64(f.Requests)), *f.ErrorPercent, false)
 	if f.P50 != nil {
 		l.add(latency("p50", prominence, medianResolution), milliseconds(f.P50.Time), f.P50.IsFailure)
 	}

@@ -306,3 +306,26 @@ func TestSentencesOfComparisons(t *testing.T) {
 		}
 	}
 }
+
+func TestViewsOfAGate(t *testing.T) {
+	baseline := runsOf(probe.at(100), latency.at(1))
+	failed := runsOf(probe.at(900), latency.at(1)).SummarizeAgainst(baseline, "", new(25.0))
+	if !strings.HasPrefix(failed.Sentence, "Worse than the baseline") || !strings.Contains(failed.Chart(failed.Rows[0]).String(), "baseline") {
+		t.Errorf("got %q, want the failure first, and a chart with the baseline", failed.Sentence)
+	}
+	passed := runsOf(probe.at(105), latency.at(3)).SummarizeAgainst(baseline, "", new(0.0))
+	for _, want := range []string{"the limit is +10ms instead of 0%", `+5ms for "latency"`} {
+		if passed.Evidence.Status() != evidence.Observed || !strings.Contains(passed.Sentence, want) {
+			t.Errorf("got %q, want a pass that states %q", passed.Sentence, want)
+		}
+	}
+}
+
+func TestFirstFailuresAreNoChance(t *testing.T) {
+	share := Figure{Name: "edges errors during", Unit: Percent, Prominence: ordinary, Resolution: 2}
+	for before, want := range map[float64]evidence.Status{0: evidence.Failed, 1: evidence.Observed} {
+		if got := runsOf(share.at(before+1)).SummarizeAgainst(runsOf(share.at(before)), "", new(0.0)); got.Evidence.Status() != want {
+			t.Errorf("from %g%%: got %q, want %v", before, got.Sentence, want)
+		}
+	}
+}

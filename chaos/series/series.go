@@ -46,12 +46,14 @@ type Run struct {
 	Figures []Reading `json:"figures"`
 
 	doubts   []evidence.Doubt
+	failures measure.Failures
 	isAnswer bool
 }
 
 // NewRun returns the result of a run, without its value, its seed and its report.
 func NewRun(outcome verdict.Outcome, summary measure.Summary) Run {
 	run := Run{Status: outcome.Evidence.Status(), Warnings: outcome.Warnings, Figures: readingsOf(outcome.Probes, summary)}
+	run.failures = summary.Failures
 	run.isAnswer = outcome.IsAnswer
 	run.doubts = outcome.Evidence.Doubts
 	if run.Status != evidence.Observed {

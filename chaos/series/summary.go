@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/posternhq/postern/chaos/estimate"
+	"github.com/posternhq/postern/chaos/measure"
 	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/evidence"
 )
@@ -25,6 +26,11 @@ type Summary struct {
 	Rows        []Row           `json:"figures"`
 	Differences []Difference    `json:"differences,omitempty"`
 	Evidence    evidence.Result `json:"evidence"`
+	// Failures lists the failures of the user's program in all runs.
+	Failures measure.Failures `json:"failures,omitempty"`
+
+	// baseline is nil unless the runs are compared with earlier ones.
+	baseline *Series
 }
 
 // Row summarizes one figure.
@@ -49,6 +55,9 @@ type Cell struct {
 func (s *Series) Summarize(main string) *Summary {
 	summary := &Summary{Series: s, Rows: []Row{}}
 	for _, run := range s.Runs {
+		for _, f := range run.failures {
+			summary.Failures.Add(f)
+		}
 		for _, r := range run.Figures {
 			if !slices.ContainsFunc(summary.Rows, func(row Row) bool { return row.Name == r.Name }) {
 				summary.Rows = append(summary.Rows, s.rowOf(r.Figure))

@@ -210,11 +210,18 @@ func (r *Recording) AwaitHealth(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// AwaitRecovery waits for another result, and until the program is healthy, but not for longer than a request may take.
-func (r *Recording) AwaitRecovery(ctx context.Context) {
-	for began := time.Now(); time.Since(began) < r.timeout && sched.Sleep(ctx, pollInterval); {
-		if s := r.current(); s.exit != nil || s.last.After(began) && s.isHealthy() {
+// AwaitRecovery waits for another result, and until the program is healthy and isRecovering returns false. It does not wait for
+// longer than a request may take.
+func (r *Recording) AwaitRecovery(ctx context.Context, isRecovering func() bool) {
+	began := time.Now()
+	checked := began
+	for time.Since(began) < r.timeout && sched.Sleep(ctx, pollInterval) {
+		s := r.current()
+		if s.exit != nil || s.last.After(checked) && s.isHealthy() && !isRecovering() {
 			return
+		}
+		if s.last.After(checked) {
+			checked = s.last
 		}
 	}
 }

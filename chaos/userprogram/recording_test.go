@@ -52,7 +52,7 @@ func TestWaitsForAHealthyProgram(t *testing.T) {
 			if err := r.AwaitHealth(t.Context()); (err != nil) != c.isMistake || resultsSoFar() != c.health {
 				t.Errorf("%+v: AwaitHealth returned %v after %d results", c, err, resultsSoFar())
 			}
-			if r.AwaitRecovery(t.Context()); resultsSoFar() != c.recovery {
+			if r.AwaitRecovery(t.Context(), func() bool { return false }); resultsSoFar() != c.recovery {
 				t.Errorf("%+v: AwaitRecovery returned after %d results", c, resultsSoFar())
 			}
 		})

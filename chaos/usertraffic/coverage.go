@@ -140,7 +140,7 @@ func (c *Collector) Add(l history.Line) {
 			c.gaps = append(c.gaps, Gap{Period: Period{period.From, forever}, Why: why})
 		}
 	case history.Fault:
-		for _, edge := range edgesWithUnseenFailures(l) {
+		for _, edge := range EdgesWithUnseenFailures(l) {
 			c.open[l.Key] = append(c.open[l.Key], len(c.gaps))
 			why := fmt.Sprintf("the fault %q can stop or delay requests before an edge sees them", l.Value)
 			c.gaps = append(c.gaps, Gap{Period: Period{period.From, forever}, Edge: edge, Why: why, ProcessFault: isProcessFault(l)})
@@ -239,11 +239,11 @@ func isProcessFault(l history.Line) bool {
 }
 
 // CanActUnseen reports whether the fault of a history line can stop or delay requests before an edge sees them.
-func CanActUnseen(l history.Line) bool { return len(edgesWithUnseenFailures(l)) > 0 }
+func CanActUnseen(l history.Line) bool { return len(EdgesWithUnseenFailures(l)) > 0 }
 
-// edgesWithUnseenFailures returns the edges whose clients a fault can affect without the edge noticing. An empty name
+// EdgesWithUnseenFailures returns the edges whose clients a fault can affect without the edge noticing. An empty name
 // means all edges.
-func edgesWithUnseenFailures(l history.Line) (edges []string) {
+func EdgesWithUnseenFailures(l history.Line) (edges []string) {
 	switch f, _ := fault.Parse(l.Value); {
 	case isProcessFault(l), f.IsOnClientLink():
 	case f.Has(fault.Unseen):

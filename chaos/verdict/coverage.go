@@ -95,6 +95,8 @@ func faultExposureRequirementText(j *runner.Journal, findings []Finding) string 
 		return "The method's actions run, and none of your programs exits with an error"
 	case held("program"):
 		return effect + "none of your programs exits with an error"
+	case held("run"):
+		return effect + "the run measures that effect"
 	case checked && len(faults) == 0:
 		return "The method's actions run, and a later check holds"
 	case slices.ContainsFunc(runsByProbe(j), probeRuns.missedDuringFault):

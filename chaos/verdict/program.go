@@ -22,6 +22,8 @@ type Program struct {
 	Unreported string
 	// AtEdges is what the edges have seen meanwhile.
 	AtEdges *usertraffic.Coverage
+	// MissedSteps is the result of measure.Summary.MissedSteps.
+	MissedSteps []string
 }
 
 // judge is like judgeTraffic.
@@ -31,6 +33,10 @@ func (p *Program) judge(e *experiment.Experiment, j *runner.Journal) (judged tra
 		if why := t.whyProbeEarly(probe); why != "" && *probe.ToleranceMet {
 			judged.findings = []Finding{{Kind: "traffic", Name: probe.Name(), Result: NotChecked, Why: why}}
 		}
+	}
+	for _, name := range p.MissedSteps {
+		judged.findings = append(judged.findings, Finding{Kind: "step", Name: name, Result: NotTested,
+			Why: "your program's connections led only to other edges; to make the fault certain, apply it to all edges, or use --edges 1"})
 	}
 	if p.Exit == nil {
 		return judged

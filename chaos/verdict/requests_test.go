@@ -154,6 +154,8 @@ func TestClientThatReportsItself(t *testing.T) {
 		"ignored errors":           {more: client, method: method, cfg: reporting(refused, fine), says: "as curl does without -f"},
 		"reported errors":          {more: client, method: method, cfg: reporting(refused, failedAt(2)), omits: "scope"},
 		"errors on standard error": {more: client, method: method, cfg: reporting(Program{Unreported: "timeout"}, fine), code: 2},
-		"no method":                {more: client, hypothesis: steps{own}, cfg: reporting(Program{}, fine)},
+		"a fault of another edge": {more: client, method: method, cfg: reporting(Program{MissedSteps: []string{"a"}}, fine), code: 2,
+			says: "--edges 1 | own is not checked"},
+		"no method": {more: client, hypothesis: steps{own}, cfg: reporting(Program{}, fine)},
 	})
 }

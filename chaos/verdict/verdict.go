@@ -247,7 +247,7 @@ func ComputeOutcome(e *experiment.Experiment, j *runner.Journal, guarantees []ch
 	out.Cluster = cfg.Cluster
 	if cfg.Running {
 		if len(all) == 0 {
-			out.Sentence = "nothing has failed."
+			out.Sentence = "no step or check has failed."
 		}
 		out.Sentence = "So far: " + out.Sentence + " The guarantees are judged at the end."
 		if out.Evidence.Status() != evidence.Failed {
@@ -441,7 +441,7 @@ func (f Finding) String() string {
 			verb = "did not exit with an error"
 		}
 		if f.Kind == "run" && f.Result == Held {
-			verb = "had its effect, and violated none of Postern's guarantees"
+			verb = "had its effect, which was measured but not judged"
 		}
 		if f.Kind == "safeguard" {
 			verb = "did not hold"

@@ -243,7 +243,7 @@ func TestDrawn(t *testing.T) {
 // Randomly drawn faults have no hypothesis, and their guarantees have no verdict before the run ends.
 func TestRunningWithoutHypothesis(t *testing.T) {
 	o := ComputeOutcome(&experiment.Experiment{}, &runner.Journal{}, nil, Config{Running: true})
-	if want := "So far: nothing has failed. The guarantees are judged at the end."; o.Headline != "Running" || o.Sentence != want {
+	if want := "So far: no step or check has failed. The guarantees are judged at the end."; o.Headline != "Running" || o.Sentence != want {
 		t.Errorf("%s: %s, want %s", o.Headline, o.Sentence, want)
 	}
 }

@@ -31,6 +31,7 @@ func (c *onCluster) tell(g *cli.Globals, e *experiment.Experiment, result *chaos
 			"deviated":   result.Journal.Deviated,
 			"outcome":    result.Outcome,
 			"answer":     result.Answer(),
+			"failures":   append(measure.Failures{}, result.Failures...),
 			"evidence":   result.Outcome.Evidence,
 			"verdicts":   result.Verdicts,
 			"faults":     result.Effects,
@@ -88,6 +89,7 @@ func printVerdict(w io.Writer, result *chaos.Result) {
 	for _, line := range append(lines, result.Outcome.Warnings...) {
 		cli.Fprintln(w, line)
 	}
+	printFailures(w, result.Failures)
 	if r := result.Recovery; r != nil && r.Time != nil {
 		cli.Fprintf(w, "%d of %d requests failed, and recovery took %v on the DNS clock\n", r.Failed, r.Requests, r.Time)
 	}
@@ -98,6 +100,15 @@ func printVerdict(w io.Writer, result *chaos.Result) {
 				cli.Fprintf(w, "  %s\n", line.String())
 			}
 		}
+	}
+}
+
+func printFailures(w io.Writer, failures measure.Failures) {
+	if len(failures) > 0 {
+		cli.Fprintln(w, "Your program's failures:")
+	}
+	for _, line := range failures.Lines() {
+		cli.Fprintf(w, "  %s\n", line)
 	}
 }
 

@@ -73,6 +73,7 @@ func (c *runCmd) runSeries(ctx context.Context, g *cli.Globals) error {
 				cli.Fprintln(g.Stdout, line)
 			}
 		}
+		printFailures(g.Stdout, summary.Failures)
 		printSeries(g.Stdout, summary)
 		cli.Fprintf(g.Stdout, "\nreport: %s\n", page)
 	}

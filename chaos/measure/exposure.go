@@ -1,0 +1,79 @@
+package measure
+
+import (
+	"slices"
+	"time"
+
+	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/chaos/usertraffic"
+	"github.com/posternhq/postern/internal/fault"
+)
+
+// AddArrival records that an edge has received a request of the user's program.
+func (s *Set) AddArrival(edge string, at time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.arrivals == nil {
+		s.arrivals = map[string][]int64{}
+	}
+	s.arrivals[edge] = append(s.arrivals[edge], s.Offset(at))
+}
+
+// hasMissed reports whether the requests of a service went around a fault that they could have met.
+func (s *Set) hasMissed(f Fault, service ServiceEffect) bool {
+	mayHaveMet := func(start history.Line) bool {
+		if service.IsAtClient {
+			return !s.usedOnlyOtherEdges(f, usertraffic.EdgesWithUnseenFailures(start))
+		}
+		return service.Group != history.Edges || !s.bypassesDNS.Load() || !isOnlyOfDNS(start)
+	}
+	return len(f.starts) > 0 && !slices.ContainsFunc(f.starts, mayHaveMet)
+}
+
+// usedOnlyOtherEdges reports whether the program's requests went to edges, but never to the faulty ones. The period before
+// the fault counts too, because a killed edge reports nothing.
+func (s *Set) usedOnlyOtherEdges(f Fault, faulty []string) bool {
+	if len(faulty) == 0 || slices.Contains(faulty, "") {
+		return false
+	}
+	isRelevant := func(at int64) bool { return at >= f.Periods[experiment.PeriodBefore].From && at <= f.During().To }
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	usedOthers := false
+	for edge, times := range s.arrivals {
+		if !slices.ContainsFunc(times, isRelevant) {
+			continue
+		}
+		if slices.Contains(faulty, edge) {
+			return false
+		}
+		usedOthers = true
+	}
+	return usedOthers
+}
+
+func isOnlyOfDNS(start history.Line) bool {
+	// Parse fails only for an operation such as a restart, whose members then decide.
+	f, _ := fault.Parse(start.Value)
+	return f.Kind == fault.DNS || fault.PartsOf(start.Members...)&^fault.PartClients == fault.PartDNS
+}
+
+// MissedSteps names the steps whose faults of single edges the user's program never met. The result is empty if the program
+// met another such fault, as it must when each edge is restarted in turn.
+func (s Summary) MissedSteps() (names []string) {
+	for _, e := range s.Effects {
+		switch {
+		case len(e.Services) == 0 || !e.Services[0].IsAtClient:
+		case e.Services[0].Recovery.State == NotExposed:
+			names = append(names, e.Step)
+		case e.stopsEdges:
+			return nil
+		}
+	}
+	return names
+}
+
+func stopsEdges(start history.Line) bool {
+	return slices.ContainsFunc(usertraffic.EdgesWithUnseenFailures(start), func(edge string) bool { return edge != "" })
+}

@@ -1,0 +1,72 @@
+package measure
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/posternhq/postern/chaos/history"
+)
+
+func faultAt(second int64, text string, members ...string) history.Line {
+	return history.Line{Kind: history.Fault, Key: text, Call: second * 1e6, Value: text, Members: members}
+}
+
+func TestFaultThatMissesAProgram(t *testing.T) {
+	pauseFirst, pauseSecond := faultAt(5, "process edge1 pause", "edge1"), faultAt(12, "process edge2 pause", "edge2")
+	for name, c := range map[string]struct {
+		faults  []history.Line
+		used    []string
+		respond func(int64) response
+		want    bool
+	}{
+		"a connection to the other edge":  {[]history.Line{pauseFirst}, []string{"edge2"}, failing(0, 0), true},
+		"a connection to the faulty edge": {[]history.Line{pauseFirst}, []string{"edge1", "edge2"}, failing(0, 0), false},
+		"a new connection that hangs":     {[]history.Line{pauseFirst}, []string{"edge2"}, failing(6000, 7000), false},
+		"a program that calls no edge":    {[]history.Line{pauseFirst}, nil, failing(0, 0), false},
+		"a fault of a node":               {[]history.Line{faultAt(5, "process n1 kill", "n1")}, []string{"edge2"}, failing(0, 0), false},
+		"a fault of DNS":                  {[]history.Line{faultAt(5, "process dns1 kill", "dns1")}, []string{"edge2"}, failing(0, 0), false},
+		"each edge in turn":               {[]history.Line{pauseFirst, pauseSecond}, []string{"edge2"}, failing(0, 0), false},
+	} {
+		s := recordAt(history.AtClient, false, c.respond)
+		var steps []Step
+		for _, l := range c.faults {
+			s.Add(l)
+			steps = append(steps, step(float64(l.Call)/1e6, float64(l.Call)/1e6+3))
+		}
+		for _, edge := range c.used {
+			s.AddArrival(edge, epoch.Add(4*time.Second))
+			s.AddArrival(edge, epoch.Add(11*time.Second))
+		}
+		summary := s.Summary(steps)
+		if got := len(summary.MissedSteps()) > 0; got != c.want || got && !strings.Contains(summary.Answer()[0], "never met the fault") {
+			t.Errorf("%s: got the missed steps %q and the answer %q", name, summary.MissedSteps(), summary.Answer())
+		}
+	}
+}
+
+func TestLoadThatBypassesDNS(t *testing.T) {
+	for want, start := range map[string]history.Line{
+		"API calls bypassed DNS, so they do not show the fault's effect.": faultAt(5, "process dns1 kill", "dns1"),
+		"API calls were not affected.":                                    faultAt(5, "process n1 kill", "n1"),
+	} {
+		s := &Set{Epoch: epoch}
+		s.Add(history.Line{Kind: history.WithoutDNS})
+		s.Add(start)
+		for at := int64(0); at < 20e6; at += 1e5 {
+			s.Add(history.Line{Kind: history.Invoke, Target: history.Edges, ViaService: true, Outcome: history.OK, Call: at, Return: at + 1000})
+		}
+		if got := s.Summary([]Step{step(5, 10)}).Answer(); !slices.Equal(got, []string{want}) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestProgramThatNeverRecovers(t *testing.T) {
+	s := recordAt(history.AtClient, false, both(failing(5000, 5100), silent(5100, 20_000)))
+	s.Add(history.Line{Kind: history.ClientEnd, Call: 5_060_000, Return: 13e6})
+	if got := s.Summary([]Step{step(5, 10)}).Effects[0].Services[0].Recovery.String(); got != "not within 8s" {
+		t.Errorf("got %q, want the whole time for which the run has watched", got)
+	}
+}
