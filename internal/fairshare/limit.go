@@ -2,7 +2,8 @@
 // overloaded does not stop other APIs.
 //
 // A Limit counts a resource such as connections or bytes, and refuses at once. A Queue lets expensive computations
-// take turns. Both are safe for concurrent use, and a Claim and a Ticket are not.
+// take turns. Both are safe for concurrent use, and a Claim and a Ticket are not. A Line is the rule by which a Queue and
+// the processes of a function choose among their waiters.
 package fairshare
 
 import (

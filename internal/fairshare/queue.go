@@ -1,25 +1,18 @@
 package fairshare
 
 import (
-	"container/list"
 	"context"
 	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"golang.org/x/sync/semaphore"
 )
 
 const (
 	// smallWork is the largest input that does not wait behind larger ones, and needs no part of workSpace.
 	smallWork = 32 << 10
-	// workSpace limits the total size of the large inputs in progress. A computation needs a multiple of its input's size.
-	workSpace = 24 << 20
 	// maxWait is how long a request waits for its first turn.
 	maxWait = 10 * time.Second
-	// overloadTime is how long a lane counts as overloaded after it has lost a request.
-	overloadTime = 2 * time.Second
 	// longTurn is the duration from which the cost of yielding the processor is negligible.
 	longTurn = 500 * time.Microsecond
 )
@@ -27,13 +20,10 @@ const (
 var cpu = Resource{Name: "cpu", Problem: "the CPU time for templates, models and compression: add edges or cores"}
 
 // Queue limits each holder to one small and one large computation per core. The Go scheduler can then divide the CPU
-// among the holders, however many requests each has.
-//
-// Requests wait in the order of their arrival for as long as none is lost, so a burst succeeds. Once clients give up or
-// time out, the oldest request is the one whose result would come too late. The newest then goes first.
+// among the holders, however many requests each has. Further requests wait in a Line.
 type Queue struct {
 	cores int
-	space *semaphore.Weighted
+	space space
 	// waiters lets CheckBacklog avoid the lock.
 	waiters atomic.Int64
 
@@ -49,22 +39,28 @@ type laneKey struct {
 
 type lane struct {
 	running int
-	// admitted and fresh hold a waiter for each waiting request, oldest first.
-	admitted, fresh list.List
-	lastLoss        time.Time
+	// admitted and fresh hold the requests that have had a turn, and those that wait for their first.
+	admitted, fresh Line[waiter]
+}
+
+func (l *lane) line(isAdmitted bool) *Line[waiter] {
+	if isAdmitted {
+		return &l.admitted
+	}
+	return &l.fresh
 }
 
 type waiter struct {
 	since time.Time
-	// started is closed when the turn starts.
-	started chan struct{}
+	// started receives whether the waiter was the oldest, when its turn starts.
+	started chan bool
 }
 
 var unusedLanes = sync.Pool{New: func() any { return new(lane) }}
 
 // NewQueue returns an empty Queue.
 func NewQueue(cores int) *Queue {
-	return &Queue{cores: cores, space: semaphore.NewWeighted(workSpace), lanes: map[laneKey]*lane{}}
+	return &Queue{cores: cores, lanes: map[laneKey]*lane{}}
 }
 
 // CheckBacklog returns a *Shortage if a holder's admitted requests wait too long. Those requests are never refused, so only
@@ -77,17 +73,26 @@ func (q *Queue) CheckBacklog(holder string) error {
 	defer q.mu.Unlock()
 	for _, isLarge := range [...]bool{false, true} {
 		l := q.lanes[laneKey{holder: holder, isLarge: isLarge}]
-		if l != nil && l.admitted.Len() > 0 && time.Since(l.admitted.Front().Value.(waiter).since) > maxWait {
+		if l != nil && l.admitted.Len() > 0 && time.Since(l.admitted.Oldest().since) > maxWait {
 			return &Shortage{Resource: cpu, Holder: holder}
 		}
 	}
 	return nil
 }
 
-// Ticket lets one request take turns. The zero Ticket never waits.
+// Ticket lets one request take turns. A nil or zero Ticket never waits.
 type Ticket struct {
 	queue      *Queue
 	holder     string
+	isAdmitted bool
+	// longest is the request's longest wait that ended because it was the oldest waiter.
+	longest wait
+}
+
+// wait describes the time that a request has spent in a line.
+type wait struct {
+	took       time.Duration
+	key        laneKey
 	isAdmitted bool
 }
 
@@ -96,7 +101,23 @@ func (q *Queue) Ticket(holder string) Ticket { return Ticket{queue: q, holder: h
 
 // Admit makes the request's turns precede those of new requests, and wait without a time limit. Refusing the request now
 // would waste the work that was done for it. The first turn admits a request too.
-func (t *Ticket) Admit() { t.isAdmitted = true }
+func (t *Ticket) Admit() {
+	if t != nil {
+		t.isAdmitted = true
+	}
+}
+
+// Finish must be called when the request ends. If ctx has ended, the request's turns were in vain.
+func (t *Ticket) Finish(ctx context.Context) {
+	if t.longest.took == 0 || ctx.Err() == nil {
+		return
+	}
+	t.queue.mu.Lock()
+	defer t.queue.mu.Unlock()
+	if l := t.queue.lanes[t.longest.key]; l != nil {
+		l.line(t.longest.isAdmitted).NoteWaste(t.queue.cores)
+	}
+}
 
 // Turn is a computation in progress. Ending the zero Turn does nothing.
 type Turn struct {
@@ -109,17 +130,21 @@ type Turn struct {
 // Begin waits until the request may process size bytes. It returns a *Shortage if that takes too long, and the context's
 // error if the client has left. The caller must not wait for the network or for another turn before it ends this one.
 func (t *Ticket) Begin(ctx context.Context, size int64) (Turn, error) {
-	q := t.queue
-	if q == nil {
+	if t == nil || t.queue == nil {
 		return Turn{}, nil
 	}
+	q := t.queue
 	turn := Turn{queue: q, key: laneKey{holder: t.holder, isLarge: size > smallWork}}
-	if err := q.enter(ctx, turn.key, t.isAdmitted); err != nil {
+	waited, err := q.enter(ctx, turn.key, t.isAdmitted)
+	if err != nil {
 		return Turn{}, err
+	}
+	if waited > t.longest.took {
+		t.longest = wait{took: waited, key: turn.key, isAdmitted: t.isAdmitted}
 	}
 	if turn.key.isLarge {
 		turn.space = min(size, workSpace)
-		if err := q.space.Acquire(ctx, turn.space); err != nil {
+		if err := q.space.acquire(ctx, t.holder, turn.space); err != nil {
 			q.leave(turn.key)
 			return Turn{}, err
 		}
@@ -135,7 +160,7 @@ func (t Turn) End() {
 		return
 	}
 	if t.space > 0 {
-		t.queue.space.Release(t.space)
+		t.queue.space.release(t.key.holder, t.space)
 	}
 	if time.Since(t.began) > longTurn {
 		// Yield while the lane is still occupied. Otherwise the backlog would form in the Go scheduler, where it
@@ -145,7 +170,8 @@ func (t Turn) End() {
 	t.queue.leave(t.key)
 }
 
-func (q *Queue) enter(ctx context.Context, key laneKey, isAdmitted bool) (err error) {
+// enter waits for a place in a lane. It returns how long the request has waited if it was the oldest waiter, and otherwise 0.
+func (q *Queue) enter(ctx context.Context, key laneKey, isAdmitted bool) (waited time.Duration, err error) {
 	q.mu.Lock()
 	l := q.lanes[key]
 	if l == nil {
@@ -155,23 +181,24 @@ func (q *Queue) enter(ctx context.Context, key laneKey, isAdmitted bool) (err er
 	if l.running < q.cores {
 		l.running++
 		q.mu.Unlock()
-		return nil
+		return 0, nil
 	}
-	waiting := &l.admitted
 	var timeout <-chan time.Time
 	if !isAdmitted {
-		waiting = &l.fresh
 		timeout = time.After(maxWait)
 	}
-	started := make(chan struct{})
-	position := waiting.PushBack(waiter{since: time.Now(), started: started})
+	w := waiter{since: time.Now(), started: make(chan bool, 1)}
+	place := l.line(isAdmitted).Join(w)
 	q.waiters.Add(1)
 	defer q.waiters.Add(-1)
 	q.mu.Unlock()
 
 	select {
-	case <-started:
-		return nil
+	case isOldest := <-w.started:
+		if isOldest {
+			waited = time.Since(w.since)
+		}
+		return waited, nil
 	case <-ctx.Done():
 		err = ctx.Err()
 	case <-timeout:
@@ -180,14 +207,11 @@ func (q *Queue) enter(ctx context.Context, key laneKey, isAdmitted bool) (err er
 
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	l.lastLoss = time.Now()
-	select {
-	case <-started:
+	if !l.line(isAdmitted).Leave(place) {
+		// The turn has started in the meantime.
 		q.passTurn(key)
-	default:
-		waiting.Remove(position)
 	}
-	return err
+	return 0, err
 }
 
 func (q *Queue) leave(key laneKey) {
@@ -199,17 +223,11 @@ func (q *Queue) leave(key laneKey) {
 // passTurn starts a waiting request in place of a running one. The caller holds mu.
 func (q *Queue) passTurn(key laneKey) {
 	l := q.lanes[key]
-	waiting := &l.admitted
-	if waiting.Len() == 0 {
-		waiting = &l.fresh
-	}
+	waiting := l.line(l.admitted.Len() > 0)
 	switch {
 	case waiting.Len() > 0:
-		next := waiting.Front()
-		if time.Since(l.lastLoss) < overloadTime {
-			next = waiting.Back()
-		}
-		close(waiting.Remove(next).(waiter).started)
+		next, isOldest := waiting.Next()
+		next.started <- isOldest
 	case l.running > 1:
 		l.running--
 	default:

@@ -18,6 +18,7 @@ func serve(q *Queue, turns int, patience time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	ticket := q.Ticket("busy")
+	defer ticket.Finish(ctx)
 	for range turns {
 		turn, err := ticket.Begin(ctx, 1<<20)
 		if err != nil {
