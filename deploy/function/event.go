@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+
+	"github.com/posternhq/postern/internal/fairshare"
 )
 
 // event is an invocation that is queued or being handled by a process.
@@ -24,6 +26,9 @@ type event struct {
 	initDuration time.Duration
 	// workBefore is the work that the process had done when it got the event, or nil.
 	workBefore *Work
+	// place is the event's position in the queue, and wasOldest is true if it left the queue as its oldest event. Host.mu guards both.
+	place     fairshare.Place
+	wasOldest bool
 	// onResult is called when the event has its result.
 	onResult func()
 }

@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/posternhq/postern/internal/fairshare"
 )
 
 // Config describes a function.
@@ -45,6 +48,8 @@ type Config struct {
 	// Concurrency limits the number of processes, and so of concurrent events; further events wait. Zero
 	// means DefaultConcurrency.
 	Concurrency int
+	// ConcurrencySetting tells the user how to raise Concurrency.
+	ConcurrencySetting string
 	// Output gets what the processes print. Each write is one log event, which ends with a line break.
 	// Output must be safe for concurrent use.
 	Output io.Writer
@@ -66,6 +71,8 @@ const (
 	startTimeout = 30 * time.Second
 	// idleTimeout is how long a process may stay idle before it is stopped, unless it is the last one.
 	idleTimeout = time.Minute
+	// noteInterval is how often the log says that events wait for the limit on the processes.
+	noteInterval = time.Minute
 )
 
 // Call is an event for the function.
@@ -115,9 +122,12 @@ type Host struct {
 	pending atomic.Int64
 
 	mu sync.Mutex
-	// queue holds the events that no process has taken yet, oldest first.
-	queue []*event
-	idle  []*process
+	// queue holds the events that no process has taken yet.
+	queue fairshare.Line[*event]
+	// concurrency is the current limit on the processes, and notedLimit the time of the last log line about it.
+	concurrency int
+	notedLimit  time.Time
+	idle        []*process
 	// running holds the processes that may get events, including idle ones.
 	running map[*process]struct{}
 	// alive also holds the processes that finish their last event.
@@ -135,6 +145,7 @@ func New(cfg Config) *Host {
 	cfg.MemorySize = cmp.Or(cfg.MemorySize, 128)
 	cfg.Timeout = cmp.Or(cfg.Timeout, DefaultTimeout)
 	cfg.Concurrency = cmp.Or(cfg.Concurrency, DefaultConcurrency)
+	cfg.ConcurrencySetting = cmp.Or(cfg.ConcurrencySetting, "--concurrency")
 	if cfg.BaseEnv == nil {
 		cfg.BaseEnv = userEnvironment
 	}
@@ -144,7 +155,7 @@ func New(cfg Config) *Host {
 	if cfg.Done == nil {
 		cfg.Done = func(Report) {}
 	}
-	return &Host{cfg: cfg, running: map[*process]struct{}{}, alive: map[*process]struct{}{}}
+	return &Host{cfg: cfg, concurrency: cfg.Concurrency, running: map[*process]struct{}{}, alive: map[*process]struct{}{}}
 }
 
 // Invoke passes an event to a process and returns the result. If ctx is done before a process takes the
@@ -163,12 +174,21 @@ func (h *Host) Invoke(ctx context.Context, c Call) (Result, error) {
 	case <-ctx.Done():
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		if i := slices.Index(h.queue, e); i >= 0 {
-			h.queue = slices.Delete(h.queue, i, i+1)
+		if h.queue.Leave(e.place) {
 			e.deliverResult(Result{})
+		} else if e.wasOldest {
+			h.queue.NoteWaste(h.concurrency)
 		}
 		return Result{}, ctx.Err()
 	}
+}
+
+// SetConcurrency changes the limit on the processes. Zero means Config.Concurrency. Surplus processes exit when they are idle.
+func (h *Host) SetConcurrency(n int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.concurrency = cmp.Or(n, h.cfg.Concurrency)
+	h.startNeededProcesses()
 }
 
 // Pending returns the number of events that are queued or being handled.
@@ -189,6 +209,7 @@ func (h *Host) Note(line string) {
 
 // enqueue gives the event to an idle process, or lets it wait for the next one.
 func (h *Host) enqueue(e *event) error {
+	defer h.noteLimit()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closed {
@@ -203,9 +224,25 @@ func (h *Host) enqueue(e *event) error {
 		p.events <- e
 		return nil
 	}
-	h.queue = append(h.queue, e)
+	e.place = h.queue.Join(e)
 	h.startNeededProcesses()
 	return nil
+}
+
+// noteLimit logs now and then that events wait because the function has all the processes that it may have.
+func (h *Host) noteLimit() {
+	h.mu.Lock()
+	limit := h.concurrency
+	isDue := len(h.running) >= limit && h.queue.Len() > h.countStarting() && time.Since(h.notedLimit) > noteInterval
+	if isDue {
+		h.notedLimit = time.Now()
+	}
+	h.mu.Unlock()
+	if isDue {
+		// A failing destination must not affect the function.
+		_, _ = fmt.Fprintf(h.cfg.Output, "postern: calls are waiting, because the function's processes are limited to %d; raise %s\n",
+			limit, h.cfg.ConcurrencySetting)
+	}
 }
 
 // awaitEvent returns the next event for a process; nil means that the process should end.
@@ -216,9 +253,9 @@ func (h *Host) awaitEvent(gone <-chan struct{}, p *process) *event {
 	case p.retired || h.closed:
 		h.mu.Unlock()
 		return nil
-	case len(h.queue) > 0:
-		e := h.queue[0]
-		h.queue = h.queue[1:]
+	case h.queue.Len() > 0:
+		e, isOldest := h.queue.Next()
+		e.wasOldest = isOldest
 		h.mu.Unlock()
 		return e
 	}
@@ -289,15 +326,19 @@ func (h *Host) Restart() {
 
 // startNeededProcesses starts a process for each event that waits. h.mu is held.
 func (h *Host) startNeededProcesses() {
-	starting := 0
+	for starting := h.countStarting(); starting < h.queue.Len() && len(h.running) < h.concurrency && !h.closed; starting++ {
+		h.startProcess()
+	}
+}
+
+// countStarting returns the number of processes that have not asked for an event yet. h.mu is held.
+func (h *Host) countStarting() (starting int) {
 	for p := range h.running {
 		if !p.initialized {
 			starting++
 		}
 	}
-	for ; starting < len(h.queue) && len(h.running) < h.cfg.Concurrency && !h.closed; starting++ {
-		h.startProcess()
-	}
+	return starting
 }
 
 // startProcess starts a process, unless all subnets are lost. h.mu is held.
@@ -331,9 +372,8 @@ func (h *Host) handleExit(p *process, failure *Report) {
 	h.idle = slices.DeleteFunc(h.idle, func(i *process) bool { return i == p })
 	unexpected := failure != nil && !p.retired && !h.closed
 	var waiting *event
-	if unexpected && len(h.queue) > 0 {
-		waiting = h.queue[0]
-		h.queue = h.queue[1:]
+	if unexpected && h.queue.Len() > 0 {
+		waiting, _ = h.queue.Next()
 	}
 	// Start replacement processes, because other events may have been waiting for this process.
 	h.startNeededProcesses()
@@ -359,10 +399,10 @@ func (h *Host) Close() {
 	for p := range h.running {
 		p.kill()
 	}
-	for _, e := range h.queue {
+	for h.queue.Len() > 0 {
+		e, _ := h.queue.Next()
 		e.deliverResult(Result{Payload: errorPayload("Runtime.ExitError", "the function is being stopped"), Failed: true})
 	}
-	h.queue = nil
 	h.mu.Unlock()
 	h.exits.Wait()
 }

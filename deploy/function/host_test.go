@@ -2,6 +2,7 @@ package function
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -207,7 +209,7 @@ func TestConcurrency(t *testing.T) {
 			}
 			p.mu.Unlock()
 		}
-		return busy == 2 && len(h.queue) == 2
+		return busy == 2 && h.queue.Len() == 2
 	})
 	if err := os.WriteFile(gate, nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -344,5 +346,59 @@ func TestTailOfNode(t *testing.T) {
 		if r, err := h.Invoke(t.Context(), Call{Payload: fmt.Append(nil, i), Tail: true}); err != nil || !strings.Contains(string(r.Log), fmt.Sprintf("end %d\nEND", i)) {
 			t.Fatalf("call %d: %q, %v", i, r.Log, err)
 		}
+	}
+}
+
+// After the oldest event's client has given up during its call, the newest events go first.
+func TestBusyFunction(t *testing.T) {
+	dir := t.TempDir()
+	log, err := os.Create(filepath.Join(dir, "log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = log.Close() })
+	_, h := serve(t, func(c *Config) {
+		c.Concurrency = 1
+		c.Output = log
+	})
+	results := make(chan string, 3)
+	start := func(ctx context.Context, name string) {
+		pending := h.Pending()
+		go func() {
+			event, _ := json.Marshal(order{Until: filepath.Join(dir, name)})
+			if _, err := h.Invoke(ctx, Call{Payload: event}); err == nil {
+				results <- name
+			} else {
+				results <- "gave up"
+			}
+		}()
+		poll.Until(t, "the event has arrived", func() bool { return h.Pending() > pending })
+	}
+	finish := func(name string) {
+		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	impatient, giveUp := context.WithCancel(t.Context())
+	start(impatient, "first")
+	start(t.Context(), "old")
+	start(t.Context(), "new")
+	poll.Until(t, "the first event runs", func() bool {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		return h.queue.Len() == 2
+	})
+	giveUp()
+	got := []string{<-results}
+	for _, name := range []string{"new", "first"} {
+		finish(name)
+	}
+	got = append(got, <-results)
+	finish("old")
+	if got = append(got, <-results); !slices.Equal(got, []string{"gave up", "new", "old"}) {
+		t.Errorf("got the results %q", got)
+	}
+	if text, err := os.ReadFile(log.Name()); strings.Count(string(text), "limited to 1; raise --concurrency") != 1 {
+		t.Errorf("the log does not name the limit once: %v\n%s", err, text)
 	}
 }

@@ -59,12 +59,12 @@ Any Lambda client can also call the function:
 func (c *serveCmd) Run(ctx context.Context, g *cli.Globals) error {
 	g.GuardStderr()
 	switch {
+	case c.Concurrency < 1:
+		return cli.Usagef("--concurrency %d: must be at least 1", c.Concurrency)
 	case c.Name == "":
 		return c.deployed(ctx, g)
 	case c.Timeout <= 0:
 		return cli.Usagef("--timeout %s: must be longer than 0s, such as 30s", c.Timeout)
-	case c.Concurrency < 1:
-		return cli.Usagef("--concurrency %d: must be at least 1", c.Concurrency)
 	}
 	command, err := c.command()
 	if err != nil {
@@ -143,13 +143,14 @@ func (c *serveCmd) deployed(ctx context.Context, g *cli.Globals) error {
 	}
 	defer l.Close()
 	runner := deployed.New(deployed.Config{
-		Conn:      conn,
-		Endpoint:  c.API[0],
-		Connect:   c.Connect,
-		Listener:  l,
-		Advertise: advertised,
-		Token:     rand.Text(),
-		Logger:    g.Logger(slog.LevelInfo),
+		Conn:        conn,
+		Endpoint:    c.API[0],
+		Connect:     c.Connect,
+		Listener:    l,
+		Advertise:   advertised,
+		Token:       rand.Text(),
+		Concurrency: c.Concurrency,
+		Logger:      g.Logger(slog.LevelInfo),
 	})
 	tell := func(ctx context.Context, url string) error {
 		_, err := adminv1.NewAdminClient(conn).UpdateSettings(

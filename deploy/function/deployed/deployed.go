@@ -59,6 +59,8 @@ type Config struct {
 	// edges check permissions before they invoke a function, and the token keeps other callers from
 	// going around them. Clusters without authentication need none.
 	Token string
+	// Concurrency limits the processes of each function that has no reserved concurrency. Zero means function.DefaultConcurrency.
+	Concurrency int
 	// Watch, if set, returns the Record in which a revision notes what happens to it. It is called for each revision
 	// that is loaded, with the name or ARN under which the function is called.
 	Watch  func(called string) *Record

@@ -21,6 +21,7 @@ func (r *Runner) invokeIfAllowed(w http.ResponseWriter, req *http.Request, one *
 			"The role defined for the function cannot be assumed by Lambda.")
 		return
 	}
+	one.SetConcurrency(int(execution.GetReservedConcurrency()))
 	if execution == nil || execution.ReservedConcurrency == nil {
 		one.ServeHTTP(w, req)
 		return

@@ -55,17 +55,18 @@ func (r *Runner) prepareCode(
 		return function.Config{}, err
 	}
 	prepared := function.Config{
-		Name:        name,
-		Version:     cfg.GetVersion(),
-		MemorySize:  cfg.GetMemorySize(),
-		Command:     run.command,
-		Dir:         task,
-		Handler:     cfg.GetHandler(),
-		Env:         append(run.env, r.functionVariables(cfg, task, layers, home, out)...),
-		Timeout:     time.Duration(cfg.GetTimeout()) * time.Second,
-		Concurrency: int(f.GetConcurrency().GetReservedConcurrentExecutions()),
-		Output:      out,
-		LogFormat:   logFormat(cfg.GetLoggingConfig()),
+		Name:               name,
+		Version:            cfg.GetVersion(),
+		MemorySize:         cfg.GetMemorySize(),
+		Command:            run.command,
+		Dir:                task,
+		Handler:            cfg.GetHandler(),
+		Env:                append(run.env, r.functionVariables(cfg, task, layers, home, out)...),
+		Timeout:            time.Duration(cfg.GetTimeout()) * time.Second,
+		Concurrency:        r.cfg.Concurrency,
+		ConcurrencySetting: "its reserved concurrency, with aws lambda put-function-concurrency",
+		Output:             out,
+		LogFormat:          logFormat(cfg.GetLoggingConfig()),
 	}
 	if isolation != nil {
 		isolation.adjust(&prepared, run)

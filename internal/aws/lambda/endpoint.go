@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/internal/aws/wildcard"
+
+	"github.com/posternhq/postern/internal/fairshare"
 )
 
 // Endpoint is a server that runs functions.
@@ -22,7 +24,7 @@ type Endpoint struct {
 	fixed bool
 	// turn serializes the calls to a single function, because a container image refuses a second event
 	// while it is processing one.
-	turn chan struct{}
+	turn *fairshare.Queue
 }
 
 // Origin returns the scheme, the host and the port of the server.
@@ -59,7 +61,7 @@ func ParseEndpoint(function, to string) (Endpoint, error) {
 	u.Path = strings.TrimSuffix(u.Path, "/")
 	e := Endpoint{function: function, base: *u}
 	if e.fixed = strings.HasSuffix(u.Path, invocations); e.fixed {
-		e.turn = make(chan struct{}, 1)
+		e.turn = fairshare.NewQueue(1)
 	}
 	return e, nil
 }
@@ -98,12 +100,17 @@ func (e *Endpoint) Turn(ctx context.Context) (done func(), err error) {
 	if e.turn == nil {
 		return func() {}, nil
 	}
-	select {
-	case e.turn <- struct{}{}:
-		return func() { <-e.turn }, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	ticket := e.turn.Ticket(e.function)
+	// Only the call's own timeout limits its wait.
+	ticket.Admit()
+	turn, err := ticket.Begin(ctx, 0)
+	if err != nil {
+		return nil, err
 	}
+	return func() {
+		ticket.Finish(ctx)
+		turn.End()
+	}, nil
 }
 
 // Split returns the name and the qualifier of a function, which may be given as NAME,
