@@ -3,6 +3,7 @@ package authorizer
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"strconv"
 	"sync"
 	"time"
@@ -44,7 +45,7 @@ const maxKept = 10_000
 // Of returns the answer for a caller. It calls ask unless a fresh answer is cached; concurrent calls for
 // the same caller share one call of ask.
 func (a *Answers) Of(p *Plan, identity []string, f Freshness, ask func() (*Answer, error)) (*Answer, error) {
-	if p.ttl <= 0 {
+	if !p.IsCached() {
 		return ask()
 	}
 	key := keyOf(p, identity)
@@ -56,25 +57,37 @@ func (a *Answers) Of(p *Plan, identity []string, f Freshness, ask func() (*Answe
 		// Do not share a call that began under an older version.
 		flight += strconv.FormatUint(f.Version, 10)
 	}
-	answer, err, _ := a.asking.Do(flight, func() (any, error) {
-		// A concurrent call may have just cached the answer.
-		if answer := a.find(key, f); answer != nil {
-			return answer, nil
+	for {
+		hasAsked := false
+		answer, err, _ := a.asking.Do(flight, func() (any, error) {
+			hasAsked = true
+			// A concurrent call may have just cached the answer.
+			if answer := a.find(key, f); answer != nil {
+				return answer, nil
+			}
+			answer, err := ask()
+			if err == nil {
+				a.keep(key, kept{answer: answer, since: f.Now, until: f.Now.Add(p.ttl), version: f.Version})
+			}
+			return answer, err
+		})
+		if hasAsked || !errors.Is(err, ErrAbandoned) {
+			return answer.(*Answer), err
 		}
-		answer, err := ask()
-		if err == nil {
-			a.keep(key, kept{answer: answer, since: f.Now, until: f.Now.Add(p.ttl), version: f.Version})
-		}
-		return answer, err
-	})
-	return answer.(*Answer), err
+	}
 }
+
+// ErrAbandoned is the error of a call whose client has left. The other callers that wait for its answer then ask themselves.
+var ErrAbandoned = errors.New("the client has left")
+
+// IsCached reports whether the authorizer's answers are cached.
+func (p *Plan) IsCached() bool { return p.ttl > 0 }
 
 // Has reports whether Of would return a cached answer. It does not count as a use of that answer.
 func (a *Answers) Has(p *Plan, identity []string, f Freshness) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if p.ttl <= 0 || a.kept == nil {
+	if !p.IsCached() || a.kept == nil {
 		return false
 	}
 	k, ok := a.kept.Peek(keyOf(p, identity))

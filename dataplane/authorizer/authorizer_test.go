@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -173,4 +174,22 @@ func TestAnswersAreBounded(t *testing.T) {
 	if n := answers.kept.Len(); n > maxKept {
 		t.Errorf("%d answers are kept", n)
 	}
+}
+
+func TestAbandonedCallIsNotShared(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var answers Answers
+		p := plan(func(*apigatewayv1.Authorizer) {})
+		go func() {
+			_, _ = answers.Of(p, []string{"a"}, Freshness{}, func() (*Answer, error) {
+				time.Sleep(time.Second)
+				return nil, ErrAbandoned
+			})
+		}()
+		synctest.Wait()
+		want := &Answer{}
+		if got, err := answers.Of(p, []string{"a"}, Freshness{}, func() (*Answer, error) { return want, nil }); got != want {
+			t.Errorf("got %v, %v; want the answer of an own call", got, err)
+		}
+	})
 }

@@ -44,6 +44,7 @@ var advice = [firstFault]string{
 	shareUsedUp:        "Try again. The edge's log names the resource that has run short.",
 	headersTooLong:     "Send fewer or shorter headers: 10,240 bytes in all, for a private API 8,000.",
 	urlTooLong:         "Send a shorter URL: 10,240 bytes, for private and edge-optimized APIs 8,192.",
+	uploadTooSlow:      "Send the whole request within 60 seconds.",
 	bodyTooLong:        "Send at most 10 MB.",
 	eventTooLong:       "Send less: a function's event can have at most 6 MB.",
 	malformedQuery:     "In the query, write a percent sign as %25, a vertical bar as %7C, and braces as %7B and %7D.",

@@ -143,9 +143,8 @@ func (e *Edge) callLambdaAuthorizer(q *request, r *http.Request, c *policy.Combi
 		if err != nil {
 			return nil, err
 		}
-		// Detach the authorizer call from this client's context. Other requests may be waiting for the same
-		// result, so the call must continue if this client disconnects.
-		client := context.WithoutCancel(r.Context())
+		client, release := q.contextOfAuthorizerCall(r.Context())
+		defer release()
 		q.calledAuthorizer = true
 		asked := time.Now()
 		call := lambda.Call{ARN: plan.Function, Payload: event}
@@ -153,6 +152,9 @@ func (e *Edge) callLambdaAuthorizer(q *request, r *http.Request, c *policy.Combi
 		function.OutageHit = e.cfg.OutageHit
 		said, fault, err := e.cfg.Backends.Invoke(client, authorizer.Timeout, function, call)
 		q.authorizerLatency = time.Since(asked)
+		if fault == integration.Aborted {
+			return nil, authorizer.ErrAbandoned
+		}
 		if fault != integration.None {
 			e.reportAuthorizerCall(q, fault, nil)
 			return nil, err
@@ -183,6 +185,8 @@ func (e *Edge) callLambdaAuthorizer(q *request, r *http.Request, c *policy.Combi
 		q.authorizerFailedCheck = !allows()
 	}
 	switch {
+	case err != nil && r.Context().Err() != nil:
+		panic(http.ErrAbortHandler)
 	case errors.Is(err, authorizer.ErrUnauthorized):
 		return unauthorized
 	case err != nil:
@@ -192,6 +196,30 @@ func (e *Edge) callLambdaAuthorizer(q *request, r *http.Request, c *policy.Combi
 	q.authorization = answer
 	c.Auth, c.Identity = policy.AuthCustom, answer.Policy.Verdict(&q.policy)
 	return allowed
+}
+
+// contextOfAuthorizerCall returns the context for a call of the method's authorizer. The call ends with its client, so that a
+// busy function works only for clients that still wait. One call at a time continues if its answer can be cached, because a
+// client that gives up on a slow authorizer succeeds with its retry.
+func (q *request) contextOfAuthorizerCall(client context.Context) (_ context.Context, release func()) {
+	if !q.method.Authorizer.IsCached() {
+		return client, func() {}
+	}
+	ctx, cancel := context.WithCancel(context.WithoutCancel(client))
+	orphan := q.shared.orphan
+	stop := context.AfterFunc(client, func() {
+		select {
+		case orphan <- struct{}{}:
+			<-ctx.Done()
+			<-orphan
+		default:
+			cancel()
+		}
+	})
+	return ctx, func() {
+		stop()
+		cancel()
+	}
 }
 
 // AuthorizerContext returns the values of $context.authorizer, nil without an authorizer.

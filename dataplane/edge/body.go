@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"os"
 	"time"
 
 	"github.com/posternhq/postern/dataplane/spool"
@@ -28,6 +29,10 @@ func (q *request) hashSignedBody() verdict {
 	}
 	q.isBodyHashed = err == nil
 	v := q.verdictForBody(err)
+	if v == bodyInvalid && q.httpRequest.Context().Err() != nil {
+		// The client has left during its upload.
+		panic(http.ErrAbortHandler)
+	}
 	if v == bodyInvalid {
 		q.signatureError = signatureMismatchMessage
 		return badSignature
@@ -43,11 +48,15 @@ func (q *request) receiveBody(r *http.Request) verdict {
 	newDecoder := takeContentEncoding(r.Header)
 	i := q.method.Integration
 	isNeeded := i.Calls() || q.method.Bodies != nil || i.ReadsBody(r.Header.Get("Content-Type"))
+	var err error
 	// Only receiving a body of unknown length shows whether it is too large.
 	if isNeeded || r.ContentLength < 0 {
-		if err := q.body.Receive(q.api.ID, nil); err != nil {
-			return q.verdictForReceiving(r, err)
-		}
+		err = q.body.Receive(q.api.ID, nil)
+	} else {
+		err = q.body.Discard()
+	}
+	if err != nil && !errors.Is(err, spool.ErrNotSent) {
+		return q.verdictForReceiving(r, err)
 	}
 	if !isNeeded || newDecoder == nil || q.body.Len() == 0 {
 		return allowed
@@ -78,6 +87,8 @@ func (q *request) verdictForBody(err error) verdict {
 		return allowed
 	case errors.Is(err, context.Canceled):
 		panic(http.ErrAbortHandler)
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		return uploadTooSlow
 	case errors.Is(err, spool.ErrTooLarge):
 		return bodyTooLong
 	case errors.Is(err, spool.ErrFull), errors.As(err, new(*fairshare.Shortage)):

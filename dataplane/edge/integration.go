@@ -139,7 +139,7 @@ func (e *Edge) buildIntegrationCall(q *request, r *http.Request) verdict {
 	q.outgoing = integration.Call{
 		Request:     r,
 		Body:        q.body,
-		Turns:       q.turns,
+		Turns:       &q.turns,
 		Integration: q.method.Integration,
 		APIID:       q.stage.APIID,
 		Input:       integration.InputOf(r),

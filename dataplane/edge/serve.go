@@ -12,6 +12,9 @@ import (
 	"github.com/posternhq/postern/internal/tracing"
 )
 
+// statusNoResponse is the status that logs and metrics show for a request that got no response. nginx uses the same number.
+const statusNoResponse = 499
+
 var requestPool = sync.Pool{New: func() any { return new(request) }}
 
 // These header values are constant, so all responses share the slices. That is safe because net/http only
@@ -32,6 +35,10 @@ func (e *Edge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	q.undispatched = &e.undispatched
 	defer func() {
 		q.Dispatch()
+		q.turns.Finish(r.Context())
+		if !q.completed && !q.out.wrote {
+			q.out.status = statusNoResponse
+		}
 		took := time.Since(began)
 		e.metrics.observeRequest(q.out.status, took)
 		class := q.finalStatuses().Class()
@@ -145,7 +152,7 @@ func (c countingWriter) Write(p []byte) (int, error) {
 
 func (w *responseRecorder) WriteHeader(status int) {
 	if !w.wrote {
-		missing := !w.requestBody.Discard()
+		missing := w.requestBody.Discard() != nil
 		w.status, w.wrote = status, true
 		if w.reporter != nil {
 			w.reporter.addHeader(status)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/posternhq/postern/dataplane/compile"
 	"github.com/posternhq/postern/dataplane/listen"
+	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/dataplane/spool"
 	"github.com/posternhq/postern/internal/fairshare"
 )
@@ -19,6 +20,8 @@ type sharedResources struct {
 	unverified *fairshare.Limit
 	work       *fairshare.Queue
 	shortages  *fairshare.Reporter
+	// orphan holds a token while a call of an authorizer continues without its client.
+	orphan chan struct{}
 }
 
 func newSharedResources(cfg *Config, logger *slog.Logger) (*sharedResources, error) {
@@ -30,6 +33,7 @@ func newSharedResources(cfg *Config, logger *slog.Logger) (*sharedResources, err
 		unverified: fairshare.UnverifiedBodies(cfg.BodyMemory, spool.MaxRequest),
 		work:       fairshare.NewQueue(runtime.GOMAXPROCS(0)),
 		shortages:  shortages,
+		orphan:     make(chan struct{}, 1),
 	}, nil
 }
 
@@ -87,6 +91,9 @@ func socketsOf(m *compile.Method) int64 {
 	case m.Integration.Link != "":
 		// The API also pays for the load balancer's two sockets, because other APIs may use the same listener.
 		return 3
+	case m.Integration.Function(), m.Auth == policy.AuthCustom:
+		// The function's runner may be in this process, and then holds the other end of the connection.
+		return 2
 	case m.Integration.Calls(), m.Authorizer != nil:
 		return 1
 	}

@@ -60,6 +60,7 @@ const (
 	urlTooLong
 	malformedQuery
 	bodyTooLong
+	uploadTooSlow
 	eventTooLong
 	missingParameters
 	bodyInvalid
@@ -196,6 +197,8 @@ var refusals = [numVerdicts]refusal{
 	malformedQuery: {reply{status: 400}, "invalid", "the query is malformed"},
 	bodyTooLong: {reply{413, "RequestTooLargeException", "REQUEST_TOO_LARGE", "HTTP content length exceeded 10485760 bytes."},
 		"too_long", "the body is too long"},
+	uploadTooSlow: {reply{408, "", "", `{"message":"Request Timeout"}`},
+		"too_long", "the body did not arrive within 60 seconds"},
 	eventTooLong: {reply{413, "RequestTooLargeException", "REQUEST_TOO_LARGE", `{"message":"Request Too Long"}`},
 		"too_long", "the request is too long for a function"},
 	missingParameters: {reply{400, "BadRequestException", "BAD_REQUEST_PARAMETERS", ""},

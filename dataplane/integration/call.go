@@ -52,8 +52,8 @@ type Call struct {
 	// Body is the request's body, which has been received if the integration needs it. If Body is nil, Serve receives the
 	// body of Request. Serve releases the body.
 	Body *spool.Request
-	// Turns schedules the mappings of the request and the response.
-	Turns fairshare.Ticket
+	// Turns schedules the mappings of the request and the response. It may be nil.
+	Turns *fairshare.Ticket
 	// Integration defines how the request is transformed and where it is sent.
 	Integration *mapping.Integration
 	// APIID is sent to the backend, and names the holder of the call's resources.

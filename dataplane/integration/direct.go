@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"sort"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -324,25 +325,45 @@ const minIdle = 10 * time.Millisecond
 // the request.
 func (d *direct) take(to origin, safe bool) *line {
 	for {
-		d.mu.Lock()
-		all := d.idle[to]
-		at := len(all) - 1
-		if !safe {
-			at = slices.IndexFunc(all, func(l *line) bool { return time.Since(l.since) <= d.once })
-		}
-		if at < 0 || safe && time.Since(all[at].since) > idleTimeout || !safe && time.Since(all[at].since) < minIdle {
-			d.mu.Unlock()
-			return nil
-		}
-		l := all[at]
-		d.idle[to] = slices.Delete(all, at, at+1)
-		d.count--
-		d.mu.Unlock()
-		if l.open() {
+		l, isUsable := d.remove(to, safe)
+		if l == nil || isUsable && l.open() {
 			return l
 		}
 		l.conn.closeFinished()
+		if !isUsable {
+			return nil
+		}
 	}
+}
+
+// remove removes the suitable connection that was used last, so that surplus connections expire. Without such a connection,
+// it removes one that has been idle for too long, which the caller's new connection replaces. The number of connections thus
+// follows the number of concurrent calls.
+func (d *direct) remove(to origin, safe bool) (l *line, isUsable bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	all := d.idle[to]
+	if len(all) == 0 {
+		return nil, false
+	}
+	now := time.Now()
+	at := len(all) - 1
+	longest := idleTimeout
+	if !safe {
+		longest = d.once
+		at = sort.Search(len(all), func(i int) bool { return now.Sub(all[i].since) < minIdle }) - 1
+	}
+	if at < 0 {
+		return nil, false
+	}
+	isUsable = now.Sub(all[at].since) <= longest
+	if !isUsable {
+		at = 0
+	}
+	l = all[at]
+	d.idle[to] = slices.Delete(all, at, at+1)
+	d.count--
+	return l, isUsable
 }
 
 // keep adds a connection to the idle pool, if there is room.

@@ -32,7 +32,7 @@ func TestOnlyMappedRequestsNeedATurn(t *testing.T) {
 			p := New(Config{Network: &memoryNetwork{}})
 			defer p.Close()
 			r := httptest.NewRequest("POST", "/pets", strings.NewReader(c.body))
-			call := &Call{Request: r, Integration: mapping.Compile(in, mapping.API{}), Input: InputOf(r), Turns: queue.Ticket("api")}
+			call := &Call{Request: r, Integration: mapping.Compile(in, mapping.API{}), Input: InputOf(r), Turns: new(queue.Ticket("api"))}
 			if fault, err := p.Serve(httptest.NewRecorder(), call); (fault == Overloaded) != c.isRefused {
 				t.Errorf("got the fault %v, %v; want %+v", fault, err, c)
 			}

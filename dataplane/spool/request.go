@@ -86,20 +86,25 @@ func fillRequest(content *Body, from io.Reader) error {
 	return err
 }
 
+// ErrNotSent is the error of Discard for a client that waits for permission to send the body.
+var ErrNotSent = errors.New("the client has not sent the body")
+
 // Discard reads and drops what the client has yet to send. Many HTTP/1.1 clients read nothing until they have sent
-// everything, and HTTP/2 clients treat an earlier response as a broken stream. Discard returns false at once if the client
-// waits for permission to send the body.
-func (b *Request) Discard() (hasArrived bool) {
+// everything, and HTTP/2 clients treat an earlier response as a broken stream. Discard returns an error unless the whole
+// body has arrived.
+func (b *Request) Discard() error {
 	if b == nil || b.source == nil {
-		return true
+		return nil
 	}
 	if b.awaitsContinue {
-		return false
+		return ErrNotSent
 	}
 	// The server's timeout bounds the wait, and the server closes the connection after an error.
-	_, _ = io.Copy(io.Discard, b.source)
+	if _, err := io.Copy(io.Discard, b.source); err != nil {
+		return err
+	}
 	b.source = nil
-	return true
+	return nil
 }
 
 // Decode replaces the body by the output of a decompressor.

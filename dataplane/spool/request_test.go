@@ -32,7 +32,7 @@ func TestReceivedBodyCanBeUsedInEveryWay(t *testing.T) {
 			r, want, _ := posted(size, isChunked)
 			store := NewStore(Config{Memory: 100 * BlockSize, Dir: t.TempDir()})
 			body := store.NewRequest(r)
-			if err := errors.Join(body.Receive("api", nil), body.Receive("api", nil)); err != nil || !body.Discard() {
+			if err := errors.Join(body.Receive("api", nil), body.Receive("api", nil)); err != nil || body.Discard() != nil {
 				t.Fatalf("%d bytes have not arrived: %v", size, err)
 			}
 			check := func(use string, got []byte, err error) {
@@ -81,7 +81,7 @@ func TestLimitsOfRequests(t *testing.T) {
 	} {
 		r, _, source := posted(tt.size, tt.isChunked)
 		body := NewStore(Config{Memory: tt.memory, Disk: 1, Dir: t.TempDir()}).NewRequest(r)
-		if err := body.Receive("api", nil); !errors.Is(err, tt.want) || !body.Discard() || source.Len() != 0 {
+		if err := body.Receive("api", nil); !errors.Is(err, tt.want) || body.Discard() != nil || source.Len() != 0 {
 			t.Errorf("%+v: got %v, and %d bytes are unread", tt, err, source.Len())
 		}
 		body.Release()
@@ -100,7 +100,7 @@ func TestRefusalDoesNotAskForTheBody(t *testing.T) {
 		r, _, source := posted(10, false)
 		r.ProtoMajor = major
 		r.Header.Set("Expect", "100-continue")
-		if got := NewStore(Config{}).NewRequest(r).Discard(); got != wantRead || (source.Len() == 0) != wantRead {
+		if got := NewStore(Config{}).NewRequest(r).Discard() == nil; got != wantRead || (source.Len() == 0) != wantRead {
 			t.Errorf("HTTP/%d: Discard returned %t, and left %d bytes", major, got, source.Len())
 		}
 	}
