@@ -54,7 +54,7 @@ func (s Summary) Answer() []string {
 // isWholeRun is true if the text stands for the whole run.
 func (e Effect) describe(program *programTotals, isWholeRun bool) (parts []string, wasNoticed bool) {
 	prefix := ""
-	if len(e.Services) > 0 && e.Services[0].IsAtClient {
+	if e.hasProgram() {
 		var text string
 		text, wasNoticed = program.describeEpisode(e, e.Services[0], isWholeRun)
 		parts = append(parts, text)

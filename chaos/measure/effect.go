@@ -10,6 +10,7 @@ import (
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/staleness"
 	"github.com/posternhq/postern/chaos/usertraffic"
+	"github.com/posternhq/postern/internal/fault"
 )
 
 // Service is a kind of request that every run describes.
@@ -39,8 +40,8 @@ type Effect struct {
 	// Services omits the kinds of requests that nobody has sent.
 	Services []ServiceEffect `json:"services"`
 
-	// stopsEdges is true if the fault acts on the processes of edges, or on their links to the clients.
-	stopsEdges bool
+	// atEdges is the result of effectAtEdges.
+	atEdges fault.Effect
 }
 
 // ServiceEffect is what the clients of one service saw around a fault.
@@ -100,7 +101,7 @@ func (s *Set) effectOf(f Fault, samples map[string][]calls.Sample, horizon int64
 		From:           microseconds(f.During().From),
 		HasLaterFaults: f.AloneUntil > 0,
 		Services:       []ServiceEffect{},
-		stopsEdges:     slices.ContainsFunc(f.starts, stopsEdges),
+		atEdges:        effectAtEdges(f.starts),
 	}
 	if to := f.During().To; to != Ongoing {
 		e.To = new(microseconds(to))

@@ -1,6 +1,7 @@
 package measure
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -59,21 +60,34 @@ func isOnlyOfDNS(start history.Line) bool {
 	return f.Kind == fault.DNS || fault.PartsOf(start.Members...)&^fault.PartClients == fault.PartDNS
 }
 
-// MissedSteps names the steps whose faults of single edges the user's program never met. The result is empty if the program
-// met another such fault, as it must when each edge is restarted in turn.
+// MissedSteps names the steps whose faults of single edges the user's program never met. It omits a step if the program met the
+// same fault at another edge, as it must when each edge is restarted in turn.
 func (s Summary) MissedSteps() (names []string) {
 	for _, e := range s.Effects {
-		switch {
-		case len(e.Services) == 0 || !e.Services[0].IsAtClient:
-		case e.Services[0].Recovery.State == NotExposed:
+		wasMetElsewhere := func(other Effect) bool {
+			return other.hasProgram() && !other.hasMissedProgram() && other.atEdges == e.atEdges
+		}
+		if e.hasMissedProgram() && !slices.ContainsFunc(s.Effects, wasMetElsewhere) {
 			names = append(names, e.Step)
-		case e.stopsEdges:
-			return nil
 		}
 	}
 	return names
 }
 
-func stopsEdges(start history.Line) bool {
-	return slices.ContainsFunc(usertraffic.EdgesWithUnseenFailures(start), func(edge string) bool { return edge != "" })
+func (e Effect) hasProgram() bool { return len(e.Services) > 0 && e.Services[0].IsAtClient }
+
+func (e Effect) hasMissedProgram() bool {
+	return e.hasProgram() && e.Services[0].Recovery.State == NotExposed
+}
+
+// effectAtEdges returns what a fault does to the processes of edges, or to their links to the clients. It is empty for other faults.
+func effectAtEdges(starts []history.Line) fault.Effect {
+	for _, start := range starts {
+		if slices.ContainsFunc(usertraffic.EdgesWithUnseenFailures(start), func(edge string) bool { return edge != "" }) {
+			// Parse fails only for a restart.
+			f, _ := fault.Parse(start.Value)
+			return cmp.Or(f.Effect, "restart")
+		}
+	}
+	return ""
 }

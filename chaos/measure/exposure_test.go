@@ -15,6 +15,7 @@ func faultAt(second int64, text string, members ...string) history.Line {
 
 func TestFaultThatMissesAProgram(t *testing.T) {
 	pauseFirst, pauseSecond := faultAt(5, "process edge1 pause", "edge1"), faultAt(12, "process edge2 pause", "edge2")
+	killBoth := faultAt(12, "process edge1,edge2 kill", "edge1", "edge2")
 	for name, c := range map[string]struct {
 		faults  []history.Line
 		used    []string
@@ -27,6 +28,7 @@ func TestFaultThatMissesAProgram(t *testing.T) {
 		"a program that calls no edge":    {[]history.Line{pauseFirst}, nil, failing(0, 0), false},
 		"a fault of a node":               {[]history.Line{faultAt(5, "process n1 kill", "n1")}, []string{"edge2"}, failing(0, 0), false},
 		"a fault of DNS":                  {[]history.Line{faultAt(5, "process dns1 kill", "dns1")}, []string{"edge2"}, failing(0, 0), false},
+		"another fault that it meets":     {[]history.Line{pauseFirst, killBoth}, []string{"edge2"}, failing(0, 0), true},
 		"each edge in turn":               {[]history.Line{pauseFirst, pauseSecond}, []string{"edge2"}, failing(0, 0), false},
 	} {
 		s := recordAt(history.AtClient, false, c.respond)
@@ -40,7 +42,8 @@ func TestFaultThatMissesAProgram(t *testing.T) {
 			s.AddArrival(edge, epoch.Add(11*time.Second))
 		}
 		summary := s.Summary(steps)
-		if got := len(summary.MissedSteps()) > 0; got != c.want || got && !strings.Contains(summary.Answer()[0], "never met the fault") {
+		answer := strings.Join(summary.Answer(), " ")
+		if got := len(summary.MissedSteps()) > 0; got != c.want || got && !strings.Contains(answer, "never met the fault") {
 			t.Errorf("%s: got the missed steps %q and the answer %q", name, summary.MissedSteps(), summary.Answer())
 		}
 	}

@@ -167,17 +167,19 @@ func figureOf(probe verdict.Probe) Figure {
 }
 
 // readingsOf returns the figures of a run. It skips the faults that are only the background of another fault, and the
-// requests that went around a fault.
+// requests that went around a fault. A run that has missed the user's program is no evidence about that program.
 func readingsOf(probes []verdict.Probe, summary measure.Summary) []Reading {
 	var l readingList
+	hasMissed := len(summary.MissedSteps()) > 0
 	for _, probe := range probes {
-		if probe.Value != nil {
+		if probe.Value != nil && !hasMissed {
 			l.merge(Reading{Figure: figureOf(probe), Value: *probe.Value, IsLowerBound: probe.Run.IsLowerBound(), Spread: probe.Spread})
 		}
 	}
 	for _, effect := range summary.Effects {
 		for _, service := range effect.Services {
-			if !service.Recovery.IsBackground && !service.IsIncomplete && service.Recovery.State != measure.NotExposed {
+			isExposed := service.Recovery.State != measure.NotExposed && (!hasMissed || !service.IsAtClient)
+			if isExposed && !service.Recovery.IsBackground && !service.IsIncomplete {
 				l.addRecovery(effect, service)
 				l.addPeriod(service, experiment.PeriodDuring, ordinary)
 				l.addPeriod(service, experiment.PeriodAfter, detail)
