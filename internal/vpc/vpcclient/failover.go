@@ -8,11 +8,13 @@ import (
 )
 
 // A VPC's resolver on AWS is always available, but Postern's is down briefly when its process restarts. So
-// a query whose connection is refused or broken is retried for ResolverRetryTimeout. If a DNS server is silent
-// for resolverTurn, the next server is asked too, if there is one.
+// a query whose connection is refused or broken is retried for ResolverRetryTimeout. The pauses grow, because the retries of
+// many lookups would otherwise slow everything else in the process. If a DNS server is silent for resolverTurn, the next server
+// is asked too, if there is one.
 const (
 	ResolverRetryTimeout = 2 * time.Second
-	resolverPause        = 20 * time.Millisecond
+	minResolverPause     = 20 * time.Millisecond
+	maxResolverPause     = 500 * time.Millisecond
 	resolverTurn         = time.Second
 )
 
@@ -23,10 +25,12 @@ func AskServers[Server, Response any](
 ) (Response, error) {
 	for began := on.Now(); ; {
 		response, err := askInTurn(ctx, on, servers, ask)
-		if err == nil || on.Now().Sub(began) >= retryFor {
+		elapsed := on.Now().Sub(began)
+		if err == nil || elapsed >= retryFor {
 			return response, err
 		}
-		if kind := dialKind(err); kind != failRefused && kind != failUnreachable || on.Wait(ctx, resolverPause) == sched.Ended {
+		pause := min(max(elapsed/2, minResolverPause), maxResolverPause, retryFor-elapsed)
+		if kind := dialKind(err); kind != failRefused && kind != failUnreachable || on.Wait(ctx, pause) == sched.Ended {
 			return response, err
 		}
 	}

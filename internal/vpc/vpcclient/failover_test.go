@@ -37,3 +37,23 @@ func TestAskServers(t *testing.T) {
 		})
 	}
 }
+
+// A lookup outlasts an outage by at most half of its length, and sends few queries meanwhile.
+func TestAskServersBacksOff(t *testing.T) {
+	for outage := time.Millisecond; outage <= LookupRetryTimeout; outage += 37 * time.Millisecond {
+		synctest.Test(t, func(t *testing.T) {
+			began, queries := time.Now(), 0
+			ask := func(context.Context, int) (bool, error) {
+				queries++
+				if time.Since(began) < outage {
+					return false, syscall.ECONNREFUSED
+				}
+				return true, nil
+			}
+			_, err := AskServers(t.Context(), sched.Goroutines{}, LookupRetryTimeout, []int{1}, ask)
+			if late := time.Since(began) - outage; err != nil || queries > 20 || late > max(outage/2, minResolverPause) {
+				t.Errorf("an outage of %v: got the error %v after %d queries, %v after its end", outage, err, queries, late)
+			}
+		})
+	}
+}
