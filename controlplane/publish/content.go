@@ -23,15 +23,15 @@ const (
 // snapshotContent holds the resources of a snapshot, split into parts that each fit into one message. All streams
 // send the same parts, which are built and compressed when a stream first needs them.
 type snapshotContent struct {
-	empty bool
-	size  int
-	plain func() []*syncv1.Snapshot
+	resources []*snapshot.Resource
+	size      int
+	plain     func() []*syncv1.Snapshot
 	// compressed returns the compressed parts. See Snapshot.packed.
 	compressed func() []*syncv1.Snapshot
 }
 
 func newSnapshotContent(resources []*snapshot.Resource) *snapshotContent {
-	c := &snapshotContent{empty: len(resources) == 0}
+	c := &snapshotContent{resources: resources}
 	for _, r := range resources {
 		c.size += resourceSize(r)
 	}

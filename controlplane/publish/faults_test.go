@@ -2,12 +2,15 @@ package publish_test
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/posternhq/postern/dataplane/compile"
 	"github.com/posternhq/postern/dataplane/receive"
 	"github.com/posternhq/postern/internal/fault"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 	"github.com/posternhq/postern/test/poll"
 )
 
@@ -118,6 +121,52 @@ func TestLateVersionsAndLeases(t *testing.T) {
 			}
 			if e.Freshness() > delay+heartbeat {
 				t.Fatalf("after %d writes, the lease is %v old, want at most %v", i+1, e.Freshness(), delay+heartbeat)
+			}
+		}
+	})
+}
+
+type slowInstaller struct {
+	receive.Installer
+	takes time.Duration
+}
+
+func (s slowInstaller) Install(t *compile.Table) {
+	time.Sleep(s.takes)
+	s.Installer.Install(t)
+}
+
+// An edge that acknowledges more slowly than the versions come gets all due versions at once, with drawn additions and removals.
+func TestLateVersionsDoNotPileUp(t *testing.T) {
+	const delay, interval, ackTime = 2 * time.Second, 100 * time.Millisecond, 350 * time.Millisecond
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1, inMemory)
+		e := l.joined("edge-1", func(c *receive.Config) { c.Installer = slowInstaller{c.Installer, ackTime} })
+		l.reached(0)
+		f, err := fault.Parse(fmt.Sprint("snapshots edge-1 late ", delay))
+		if err != nil {
+			t.Fatal(err)
+		}
+		l.nodes[0].faults.Hold(fault.Leased{ID: "1", Fault: f})
+		random := rand.New(rand.NewPCG(1, 1))
+		exists := map[string]bool{}
+		var versions []uint64
+		for range 150 {
+			api := fmt.Sprint("aaaaaaaaa", random.IntN(4))
+			if exists[api] = !exists[api]; exists[api] {
+				versions = append(versions, l.commit([]*statev1.Record{restAPI(api)}))
+			} else {
+				versions = append(versions, l.commit(nil, key(statev1.Type_TYPE_REST_API, api)))
+			}
+			time.Sleep(interval)
+			if due := len(versions) - 1 - int((delay+2*ackTime)/interval); due >= 0 && e.Index() < versions[due] {
+				t.Fatalf("after %d writes, the edge has version %d, want at least %d", len(versions), e.Index(), versions[due])
+			}
+		}
+		l.reached(versions[len(versions)-1])
+		for api, want := range exists {
+			if got := e.table.Load().API(api) != nil; got != want {
+				t.Errorf("the edge has the API %s: %v, want %v", api, got, want)
 			}
 		}
 	})

@@ -33,9 +33,18 @@ func (s *subscription) sendLate(delay time.Duration) (proof heartbeatConfirmatio
 	if s.timeUntilLateSnapshot(delay) != 0 {
 		return proof, nil
 	}
-	next := s.late[0]
+	// All snapshots that have become due during the wait for an acknowledgment go together, or they would pile up.
+	due := s.late[0]
 	s.late = slices.Delete(s.late, 0, 1)
-	return next.proof, s.sendSnapshot(next.delivery)
+	for s.timeUntilLateSnapshot(delay) == 0 {
+		next := s.late[0]
+		s.late = slices.Delete(s.late, 0, 1)
+		due.delivery = due.followedBy(next.delivery)
+		if next.proof.seq > due.proof.seq {
+			due.proof = next.proof
+		}
+	}
+	return due.proof, s.sendSnapshot(due.delivery)
 }
 
 func (s *subscription) holdBackNewestVersion(delay time.Duration) (err error) {
@@ -53,7 +62,7 @@ func (s *subscription) holdBackNewestVersion(delay time.Duration) (err error) {
 	if next.delivery, err = s.scope.deliverySince(s.newestLateIndex()); err != nil {
 		return err
 	}
-	if !next.content.empty || len(next.removed) > 0 {
+	if next.hasChanges() {
 		s.p.cfg.Faults.HitSnapshots(s.carrier.key.id, fault.Late)
 	}
 	s.late = append(s.late, next)

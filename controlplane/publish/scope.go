@@ -159,6 +159,30 @@ func (s *resourceScope) advanceToFeedIndex() error {
 	return nil
 }
 
+func (d *delivery) hasChanges() bool { return len(d.content.resources) > 0 || len(d.removed) > 0 }
+
+// followedBy returns one snapshot that has the effect of d and then of the next snapshot.
+func (d *delivery) followedBy(next *delivery) *delivery {
+	if next.full {
+		return next
+	}
+	isNewer := map[string]bool{}
+	for _, r := range next.content.resources {
+		isNewer[r.Name] = true
+	}
+	for _, name := range next.removed {
+		isNewer[name] = true
+	}
+	older := slices.DeleteFunc(slices.Clone(d.content.resources), func(r *snapshot.Resource) bool { return isNewer[r.Name] })
+	both := &delivery{index: next.index, full: d.full, signedHash: next.signedHash}
+	both.content = newSnapshotContent(slices.Concat(next.content.resources, older))
+	if !d.full {
+		both.removed = slices.DeleteFunc(slices.Clone(d.removed), func(name string) bool { return isNewer[name] })
+		both.removed = append(both.removed, next.removed...)
+	}
+	return both
+}
+
 // messages returns the messages of the snapshot, compressed if the client accepts that.
 func (d *delivery) messages(packed bool) []*syncv1.SubscribeResponse {
 	parts := d.content.parts(packed)

@@ -223,7 +223,7 @@ func (s *subscription) sendLoop(ctx context.Context, hashes map[string][]byte) e
 	}
 	// Skip the first snapshot if it would change nothing, as for a reconnecting client that is already up
 	// to date.
-	if first.index > s.sent.Load() || first.full || !first.content.empty || len(first.removed) > 0 {
+	if first.index > s.sent.Load() || first.full || first.hasChanges() {
 		if err := s.sendSnapshot(first); err != nil {
 			return err
 		}
