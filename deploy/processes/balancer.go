@@ -186,7 +186,7 @@ func (f *apiBalancer) isHealthy(n *member) bool {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.health[n].failedChecks == 0
+	return !f.health[n].isFailing
 }
 
 // trackConn registers a client's connection to a node, so that it can be closed if the node becomes unhealthy.

@@ -21,33 +21,32 @@ const (
 	// recheckInterval applies to a running node whose last check has failed. After an election, the clients of a former leader
 	// wait for one check of another node, and then for one of their own node.
 	recheckInterval = 250 * time.Millisecond
-	// maxFailedChecks is the number of failed health checks after which a node's connections may be closed.
-	maxFailedChecks = 2
+	// minLostTime is the least time between the starts of two failed checks after which a node's connections may be closed.
+	// Requests that wait at the node outlast a shorter loss of contact.
+	minLostTime = time.Second
 )
 
 // nodeHealth describes a node's latest series of health checks with the same result.
 type nodeHealth struct {
-	// failedChecks is 0 if the checks have passed.
-	failedChecks int
-	// firstEnded is when the first check of the series ended, and lastBegan is when the last check began.
-	firstEnded, lastBegan time.Time
+	isFailing bool
+	// firstBegan and firstEnded are the times of the first check of the series, and lastBegan is when the last check began.
+	firstBegan, firstEnded, lastBegan time.Time
 }
 
 // record adds a check that has just ended.
 func (h *nodeHealth) record(began time.Time, hasPassed bool) {
-	if hasPassed != (h.failedChecks == 0) {
-		*h = nodeHealth{firstEnded: time.Now()}
+	if hasPassed == h.isFailing {
+		*h = nodeHealth{isFailing: !hasPassed, firstBegan: began, firstEnded: time.Now()}
 	}
 	h.lastBegan = began
-	if !hasPassed {
-		h.failedChecks++
-	}
 }
+
+func (h nodeHealth) isLost() bool { return h.isFailing && h.lastBegan.Sub(h.firstBegan) >= minLostTime }
 
 // failsDespite reports whether another node's checks prove that there was a leader while this node failed. All nodes fail
 // during an election, but they neither begin nor end to fail at the same moment.
 func (h nodeHealth) failsDespite(other nodeHealth) bool {
-	return other.failedChecks == 0 && other.lastBegan.After(h.firstEnded) && other.firstEnded.Before(h.lastBegan)
+	return !other.isFailing && other.lastBegan.After(h.firstEnded) && other.firstEnded.Before(h.lastBegan)
 }
 
 // watchHealth checks all nodes until ctx ends. Each node has its own loop, so that a slow node delays no other node's checks.
@@ -119,7 +118,7 @@ func (f *apiBalancer) closeConnsIfLost(n *member) {
 	isBetter := func(other *member) bool {
 		return !slices.Contains(awake, n) || f.health[n].failsDespite(f.health[other])
 	}
-	if !leaving && f.health[n].failedChecks >= maxFailedChecks && slices.ContainsFunc(awake, isBetter) {
+	if !leaving && f.health[n].isLost() && slices.ContainsFunc(awake, isBetter) {
 		for conn := range f.conns[n] {
 			_ = conn.Close()
 		}

@@ -99,3 +99,16 @@ func TestBalancerFollowsANodesHealth(t *testing.T) {
 	status.Resume()
 	poll.Until(t, "the node gets clients again", func() bool { return f.isHealthy(node) })
 }
+
+func TestNodeIsLostAfterATimeAndNotAfterANumberOfChecks(t *testing.T) {
+	for _, interval := range []time.Duration{time.Millisecond, recheckInterval, healthInterval} {
+		var health nodeHealth
+		start := time.Now()
+		for failing := time.Duration(0); failing < 2*minLostTime; failing += interval {
+			health.record(start.Add(failing), false)
+			if health.isLost() != (failing >= minLostTime) {
+				t.Fatalf("after checks have failed every %v for %v, isLost returns %v", interval, failing, health.isLost())
+			}
+		}
+	}
+}
