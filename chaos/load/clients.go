@@ -152,6 +152,20 @@ func (l *Load) startClients(ctx context.Context, group *sched.Group, target Memb
 	}
 }
 
+// inFlightOf returns the number of operations that a client may have in flight.
+func (l *Load) inFlightOf(c client) int {
+	switch {
+	case c.isService:
+		// Hanging requests must not displace new ones, or an outage would count for less than its duration.
+		return maxInFlight + int(2*requestTimeout/c.every)
+	case c.target.Public != "" && !slices.Contains(l.cfg.Probed, c.target.Name):
+		// Each hanging request needs a TLS handshake when a paused edge resumes. Hundreds of them would delay the measured
+		// requests beyond their timeout.
+		return min(max(int(time.Second/c.every), minInFlight), maxInFlight)
+	}
+	return maxInFlight
+}
+
 // runClient starts a client's operations at a fixed rate, without waiting for earlier responses.
 func (l *Load) runClient(ctx context.Context, c client) {
 	clock := l.cfg.Sched
@@ -164,11 +178,7 @@ func (l *Load) runClient(ctx context.Context, c client) {
 	if !c.keepsPhase {
 		first = first.Add(time.Duration(clock.Below(int64(min(c.every, l.ticks(l.slowdown()))))))
 	}
-	schedule := pace.Schedule{Start: first.Add(-c.every), Every: c.every, InFlight: maxInFlight, Sched: clock, Rest: l.cfg.Rest}
-	if c.isService {
-		// Hanging requests must not displace new ones, or an outage would count for less than its duration.
-		schedule.InFlight += int(2 * requestTimeout / c.every)
-	}
+	schedule := pace.Schedule{Start: first.Add(-c.every), Every: c.every, InFlight: l.inFlightOf(c), Sched: clock, Rest: l.cfg.Rest}
 	schedule.Run(ctx, func(n int, _ time.Time) {
 		own := c
 		own.random = rand.New(rand.NewPCG(seed, uint64(n)))

@@ -73,7 +73,8 @@ const (
 	httpsPort = 443
 	// requestTimeout is how long a client waits for an answer.
 	requestTimeout = calls.RequestTimeout
-	// maxInFlight limits the number of concurrent operations of one client.
+	// The limit of one client's concurrent operations lies between minInFlight and maxInFlight.
+	minInFlight = 12
 	maxInFlight = 64
 )
 
