@@ -155,6 +155,9 @@ func (e *Edge) callLambdaAuthorizer(q *request, r *http.Request, c *policy.Combi
 		if fault == integration.Aborted {
 			return nil, authorizer.ErrAbandoned
 		}
+		if fault == integration.Timeout {
+			err = fmt.Errorf("the function was slow or busy, and did not respond within %v: %w", authorizer.Timeout, err)
+		}
 		if fault != integration.None {
 			e.reportAuthorizerCall(q, fault, nil)
 			return nil, err

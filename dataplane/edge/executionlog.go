@@ -92,7 +92,8 @@ func (x *executionLog) writeAll() {
 	stage := q.stage.APIID + "/" + q.stage.Name
 	x.infof("Extended Request Id: %s", q.extendedID)
 	x.logAuthorizer()
-	if q.refused == allowed || q.refused >= noAPIKey {
+	leftAuthorizer := q.hasClientLeft() && q.calledAuthorizer && q.authorization == nil
+	if !leftAuthorizer && (q.refused == allowed || q.refused >= noAPIKey) {
 		key := stagelog.Hide(q.apiKey)
 		x.infof("Verifying Usage Plan for request: %s. API Key: %s API Stage: %s", q.requestID, key, stage)
 		method := q.httpRequest.Method + " " + q.method.ResourcePath
@@ -116,12 +117,16 @@ func (x *executionLog) writeAll() {
 		}
 	}
 	switch {
+	case leftAuthorizer:
+		x.logFailure("Execution failed: the client closed the connection before the authorizer had responded")
 	case q.outgoing.Integration != nil:
 		x.logIntegrationCall()
 	case q.refused > quotaExceeded:
 		// The request passed the rate limits and quota, but a later check, such as a request validator,
 		// refused it.
 		x.logFailure(x.failureMessage())
+	case q.hasClientLeft():
+		x.logFailure("Execution failed: the client closed the connection before the integration was called")
 	}
 	x.logCompletion()
 }
@@ -193,6 +198,10 @@ func (x *executionLog) logIntegrationCall() {
 			x.dataTracef("Endpoint response headers: %s", formatLogMap(b.Response))
 			x.dataTracef("Endpoint response body before transformations: %s", b.ResponseBody)
 		}
+	}
+	if q.hasClientLeft() {
+		x.logFailure("Execution failed: the client closed the connection before the integration had responded")
+		return
 	}
 	if q.refused == allowed && q.reason != "" {
 		x.logFailure("Execution failed: the response broke off: " + q.reason)

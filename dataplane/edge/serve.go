@@ -15,6 +15,11 @@ import (
 // statusNoResponse is the status that logs and metrics show for a request that got no response. nginx uses the same number.
 const statusNoResponse = 499
 
+// hasClientLeft reports whether a request has ended without a response because its client gave up.
+func (q *request) hasClientLeft() bool {
+	return !q.completed && !q.out.wrote && q.httpRequest.Context().Err() != nil
+}
+
 var requestPool = sync.Pool{New: func() any { return new(request) }}
 
 // These header values are constant, so all responses share the slices. That is safe because net/http only

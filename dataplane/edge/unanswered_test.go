@@ -15,6 +15,7 @@ import (
 	"github.com/posternhq/postern/dataplane/listen"
 	"github.com/posternhq/postern/dataplane/vpce"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
+	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
 // hungServer calls arrived for each request, and responds to none. It closes left when its first client has left.
@@ -31,12 +32,21 @@ func hungServer(t *testing.T, arrived func()) (url string, left <-chan struct{})
 	return server.URL, gone.Done()
 }
 
-// checkUnanswered serves a request that must be aborted, and must be counted with 499.
-func checkUnanswered(t *testing.T, e *Edge, r *http.Request) {
+func withErrorLog(w *world) *world {
+	w.stages[0].MethodSettings = map[string]*apigatewayv1.MethodSetting{"*/*": {LoggingLevel: new("ERROR")}}
+	return w
+}
+
+// checkUnanswered serves a request that must be aborted, counted with 499, and logged with what it waited for.
+func checkUnanswered(t *testing.T, e *Edge, r *http.Request, awaited string) {
 	t.Helper()
 	defer func() {
 		if recover() != http.ErrAbortHandler || testutil.ToFloat64(e.metrics.requests.WithLabelValues("499")) != 1 {
 			t.Error("the request was not aborted, or not counted with 499")
+		}
+		logged := e.ReadLogs(&edgev1.LogQuery{ApiId: privateAPI, Stage: "prod"}).String()
+		if !strings.Contains(logged, "the client closed the connection before the "+awaited) {
+			t.Errorf("the log does not say that the client waited for the %s: %s", awaited, logged)
 		}
 	}()
 	e.ServeHTTP(httptest.NewRecorder(), r)
@@ -48,7 +58,8 @@ func TestCallWithoutAResponseIsNoSuccess(t *testing.T) {
 			ctx, leave := context.WithCancel(listen.WithArrival(t.Context(), func() *vpce.Arrival { return viaA }))
 			url, _ := hungServer(t, leave)
 			w, _ := bodyWorld(url)
-			checkUnanswered(t, w.edge(t), httptest.NewRequestWithContext(ctx, "POST", "https://"+privateHost+"/prod/"+kind, strings.NewReader("{}")))
+			r := httptest.NewRequestWithContext(ctx, "POST", "https://"+privateHost+"/prod/"+kind, strings.NewReader("{}"))
+			checkUnanswered(t, withErrorLog(w).edge(t), r, "integration")
 		})
 	}
 }
@@ -58,7 +69,7 @@ func TestAuthorizerStopsWithItsClient(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			ctx, leave := context.WithCancel(listen.WithArrival(t.Context(), func() *vpce.Arrival { return viaA }))
 			url, left := hungServer(t, leave)
-			e := guarded(newWorld(), url, &apigatewayv1.Authorizer{
+			e := guarded(withErrorLog(newWorld()), url, &apigatewayv1.Authorizer{
 				Type:                         new("TOKEN"),
 				IdentitySource:               new("method.request.header.Authorization"),
 				AuthorizerResultTtlInSeconds: &ttl,
@@ -67,7 +78,7 @@ func TestAuthorizerStopsWithItsClient(t *testing.T) {
 			r := httptest.NewRequestWithContext(ctx, "GET", "https://"+privateHost+"/prod/pets", nil)
 			r.Header.Set("Authorization", "token")
 			e.cfg.OnCall = func(Call) { t.Error("the call has run until its timeout") }
-			checkUnanswered(t, e, r)
+			checkUnanswered(t, e, r, "authorizer")
 			<-left
 		})
 	}
