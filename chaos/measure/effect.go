@@ -127,8 +127,9 @@ func (s *Set) effectOf(f Fault, samples map[string][]calls.Sample, horizon int64
 		if effect.IsIncomplete {
 			effect.Recovery = Recovery{State: RecoveryUnknown}
 		}
-		if effect.Recovery.State == Unaffected && s.hasMissed(f, effect) {
-			effect.Recovery.State = NotExposed
+		showsNoEffect := effect.Recovery.State == Unaffected || effect.IsAtClient && failsAsBefore(f, all)
+		if showsNoEffect && s.hasMissed(f, effect) {
+			effect.Recovery = Recovery{State: NotExposed, Resolution: effect.Recovery.Resolution, IsBackground: effect.Recovery.IsBackground}
 		}
 		for period, w := range f.Periods {
 			figures := figuresOf(s.Calls.StatsIn(service.Group, w))

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/posternhq/postern/chaos/calls"
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/usertraffic"
@@ -30,6 +31,16 @@ func (s *Set) hasMissed(f Fault, service ServiceEffect) bool {
 		return service.Group != history.Edges || !s.bypassesDNS.Load() || !isOnlyOfDNS(start)
 	}
 	return len(f.starts) > 0 && !slices.ContainsFunc(f.starts, mayHaveMet)
+}
+
+// failsAsBefore reports whether requests failed before a fault too, and none hung during the fault. Their failures then do not
+// show that they have met the fault. Each line that a program logs is such a failure.
+func failsAsBefore(f Fault, all []calls.Sample) bool {
+	before, found := f.Periods[experiment.PeriodBefore]
+	limit := normalLatency(f, all)
+	failedBefore := func(s calls.Sample) bool { return before.Contains(s) && s.IsError() }
+	hasHung := func(s calls.Sample) bool { return f.During().Contains(s) && s.Latency() > limit }
+	return found && slices.ContainsFunc(all, failedBefore) && !slices.ContainsFunc(all, hasHung)
 }
 
 // usedOnlyOtherEdges reports whether the program's requests went to edges, but never to the faulty ones. The period before

@@ -99,6 +99,9 @@ const (
 	slowestResolution = 100
 )
 
+// coarsestErrorResolution is in percentage points.
+const coarsestErrorResolution = 10
+
 // probeErrorResolution is half of the step to which a probe rounds a share of errors.
 const probeErrorResolution = 0.05
 
@@ -233,11 +236,12 @@ func (l *readingList) addPeriod(service measure.ServiceEffect, period experiment
 	}
 	// The built-in load only samples an outage, so the request at each of its ends can go either way. The user's requests are
 	// no sample, and each additional failure counts.
-	uncertainRequests := 2.0
+	resolution := 200 / float64(f.Requests)
 	if service.Group == calls.Own || service.IsAtClient {
-		uncertainRequests = 0.5
+		// Half of a request is a large share if a program hangs, and therefore sends only one or two.
+		resolution = min(50/float64(f.Requests), coarsestErrorResolution)
 	}
-	l.add(figure("errors", Percent, prominence, 100*uncertainRequests/float64(f.Requests)), *f.ErrorPercent, false)
+	l.add(figure("errors", Percent, prominence, resolution), *f.ErrorPercent, false)
 	if f.P50 != nil {
 		l.add(latency("p50", prominence, medianResolution), milliseconds(f.P50.Time), f.P50.IsFailure)
 	}
