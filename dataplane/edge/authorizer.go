@@ -1,7 +1,6 @@
 package edge
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -143,7 +142,7 @@ func (e *Edge) callLambdaAuthorizer(q *request, r *http.Request, c *policy.Combi
 		if err != nil {
 			return nil, err
 		}
-		client, release := q.contextOfAuthorizerCall(r.Context())
+		client, release := q.shared.authorizerCalls.begin(r.Context(), plan.Function)
 		defer release()
 		q.calledAuthorizer = true
 		asked := time.Now()
@@ -188,7 +187,7 @@ func (e *Edge) callLambdaAuthorizer(q *request, r *http.Request, c *policy.Combi
 		q.authorizerFailedCheck = !allows()
 	}
 	switch {
-	case err != nil && r.Context().Err() != nil:
+	case (err != nil || q.calledAuthorizer) && r.Context().Err() != nil:
 		panic(http.ErrAbortHandler)
 	case errors.Is(err, authorizer.ErrUnauthorized):
 		return unauthorized
@@ -199,30 +198,6 @@ func (e *Edge) callLambdaAuthorizer(q *request, r *http.Request, c *policy.Combi
 	q.authorization = answer
 	c.Auth, c.Identity = policy.AuthCustom, answer.Policy.Verdict(&q.policy)
 	return allowed
-}
-
-// contextOfAuthorizerCall returns the context for a call of the method's authorizer. The call ends with its client, so that a
-// busy function works only for clients that still wait. One call at a time continues if its answer can be cached, because a
-// client that gives up on a slow authorizer succeeds with its retry.
-func (q *request) contextOfAuthorizerCall(client context.Context) (_ context.Context, release func()) {
-	if !q.method.Authorizer.IsCached() {
-		return client, func() {}
-	}
-	ctx, cancel := context.WithCancel(context.WithoutCancel(client))
-	orphan := q.shared.orphan
-	stop := context.AfterFunc(client, func() {
-		select {
-		case orphan <- struct{}{}:
-			<-ctx.Done()
-			<-orphan
-		default:
-			cancel()
-		}
-	})
-	return ctx, func() {
-		stop()
-		cancel()
-	}
 }
 
 // AuthorizerContext returns the values of $context.authorizer, nil without an authorizer.

@@ -20,8 +20,8 @@ type sharedResources struct {
 	unverified *fairshare.Limit
 	work       *fairshare.Queue
 	shortages  *fairshare.Reporter
-	// orphan holds a token while a call of an authorizer continues without its client.
-	orphan chan struct{}
+
+	authorizerCalls authorizerCalls
 }
 
 func newSharedResources(cfg *Config, logger *slog.Logger) (*sharedResources, error) {
@@ -33,7 +33,6 @@ func newSharedResources(cfg *Config, logger *slog.Logger) (*sharedResources, err
 		unverified: fairshare.UnverifiedBodies(cfg.BodyMemory, spool.MaxRequest),
 		work:       fairshare.NewQueue(runtime.GOMAXPROCS(0)),
 		shortages:  shortages,
-		orphan:     make(chan struct{}, 1),
 	}, nil
 }
 

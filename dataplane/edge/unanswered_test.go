@@ -64,8 +64,8 @@ func TestCallWithoutAResponseIsNoSuccess(t *testing.T) {
 	}
 }
 
-func TestAuthorizerStopsWithItsClient(t *testing.T) {
-	for name, ttl := range map[string]int32{"uncached": 0, "cached, beside another abandoned call": 300} {
+func TestBusyAuthorizerStopsWithItsClient(t *testing.T) {
+	for name, ttl := range map[string]int32{"uncached": 0, "cached": 300} {
 		t.Run(name, func(t *testing.T) {
 			ctx, leave := context.WithCancel(listen.WithArrival(t.Context(), func() *vpce.Arrival { return viaA }))
 			url, left := hungServer(t, leave)
@@ -74,7 +74,9 @@ func TestAuthorizerStopsWithItsClient(t *testing.T) {
 				IdentitySource:               new("method.request.header.Authorization"),
 				AuthorizerResultTtlInSeconds: &ttl,
 			}).edge(t)
-			e.shared.orphan <- struct{}{}
+			for range usualProcesses {
+				e.shared.authorizerCalls.begin(ctx, pets)
+			}
 			r := httptest.NewRequestWithContext(ctx, "GET", "https://"+privateHost+"/prod/pets", nil)
 			r.Header.Set("Authorization", "token")
 			e.cfg.OnCall = func(Call) { t.Error("the call has run until its timeout") }
