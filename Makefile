@@ -180,13 +180,13 @@ chaos: build ## Tests: all experiments on real processes, some minutes; CHAOS="-
 	$(GO) test -count=1 -v -timeout 60m -run TestLibrary ./chaos -library $(CURDIR)/bin/postern $(CHAOS)
 
 .PHONY: calibrate
-calibrate: ## Measurements: the lab's figures, real and simulated, beside an independent client's; CALIBRATE="-only disk" runs some cases
+calibrate: ## Measurements: the lab's figures beside its history and an independent client; CALIBRATE="-only disk" runs some cases
 	$(GO) test -count=1 -v -timeout 30m -run TestCalibrate ./test/calibrate -real $(CALIBRATE)
 
 LAST_RELEASE = $(firstword $(shell tail -n 1 test/release/testdata/releases.txt))
 
 .PHONY: compare-faults
-compare-faults: ## Releases: pairs of faults on this checkout and on the last release, about 20 minutes; COMPARE="-pairs 4" draws fewer
+compare-faults: ## Releases: pairs of faults on this checkout and on the last release, about 25 minutes; COMPARE="-pairs 4" draws fewer
 	cd test/calibrate && $(GO) test -count=1 -timeout 3h -run TestCompareFaults -real -old $(LAST_RELEASE) $(COMPARE)
 
 # RELEASED holds the image and the chart of the latest recorded release.

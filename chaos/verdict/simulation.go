@@ -11,7 +11,7 @@ import (
 	"github.com/posternhq/postern/internal/fault"
 )
 
-// simulationError is the share by which a real time may exceed a simulated time. `make calibrate` checks it.
+// simulationError is the share by which a real time may exceed a simulated time.
 const simulationError = 0.5
 
 // machineTime returns the milliseconds that an ordinary machine's CPU and disk may add to the value of a probe.

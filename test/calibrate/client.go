@@ -1,21 +1,18 @@
-// Package calibrate compares the figures of `postern chaos run`, real and simulated, with those of an independent client.
-// `make calibrate` runs the comparison. `make compare-faults` uses such a client to compare two versions of Postern.
+// Package calibrate checks the figures of `postern chaos run` against its own history, and the history against an independent
+// client. `make calibrate` runs both checks. `make compare-faults` uses such a client to compare two versions of Postern.
 //
 // The client and its statistics use only curl and the standard library, so that they cannot share a bug with the lab.
 package calibrate
 
 import (
 	"cmp"
-	"crypto/rand"
 	"encoding/json"
 	"encoding/xml"
-	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"strings"
-	"sync"
 	"time"
 )
 
@@ -26,8 +23,8 @@ const (
 
 // Addresses are the addresses at which users reach a cluster. CA is the path of its root certificate.
 type Addresses struct {
-	API, Admin, DNS, NameServer, CA string
-	EdgePort                        int `json:"edge_port"`
+	API, Admin, DNS, CA string
+	EdgePort            int `json:"edge_port"`
 }
 
 // Client uses a cluster like a loop of curl commands: each request opens a connection, and is not repeated.
@@ -36,13 +33,8 @@ type Client struct {
 	nodes     *http.Client
 	curl      *curl
 	// publicHost is the name of a regional API, which the public resolver knows.
-	publicHost    string
-	vpc, endpoint string
-	zonePath      string
-
-	mu sync.Mutex
-	// publications holds the time from the acknowledgment of each new record until the name server returned it.
-	publications Samples
+	publicHost string
+	vpc        string
 }
 
 const apiDocument = `{"openapi": "3.0.1", "info": {"title": "calibration", "version": "1"},
@@ -50,14 +42,14 @@ const apiDocument = `{"openapi": "3.0.1", "info": {"title": "calibration", "vers
 		{"Effect": "Allow", "Principal": "*", "Action": "execute-api:Invoke", "Resource": "execute-api:/*"}]},
 	"paths": {"/": {"get": {"x-amazon-apigateway-integration": {"type": "http_proxy", "httpMethod": "GET", "uri": %q}}}}}`
 
-// NewClient deploys a private API in front of a backend, with an endpoint in every zone, and creates a hosted zone.
+// NewClient deploys a private API in front of a backend, with an endpoint in every zone.
 // It runs the postern binary only to put curl into the VPC.
 func NewClient(binary string, addresses Addresses, backendURL string) (*Client, error) {
 	c := &Client{
 		addresses: addresses,
 		nodes:     &http.Client{Timeout: requestTimeout, Transport: &http.Transport{DisableKeepAlives: true}},
 	}
-	if err := errors.Join(c.createEndpoint(), c.createZone()); err != nil {
+	if err := c.createEndpoint(); err != nil {
 		return nil, err
 	}
 	privateHost, err := c.deployAPI("PRIVATE", backendURL)
@@ -91,9 +83,8 @@ func (c *Client) deployAPI(endpointType, backendURL string) (host string, err er
 
 func (c *Client) createEndpoint() error {
 	var found struct {
-		VPC      string   `xml:"subnetSet>item>vpcId"`
-		Subnets  []string `xml:"subnetSet>item>subnetId"`
-		Endpoint string   `xml:"vpcEndpoint>vpcEndpointId"`
+		VPC     string   `xml:"subnetSet>item>vpcId"`
+		Subnets []string `xml:"subnetSet>item>subnetId"`
 	}
 	call := func(action string) error {
 		body, err := c.post("ec2", "/?Version=2016-11-15&Action="+action, "")
@@ -106,24 +97,8 @@ func (c *Client) createEndpoint() error {
 	for i, subnet := range found.Subnets {
 		action += fmt.Sprintf("&SubnetId.%d=%s", i+1, subnet)
 	}
-	err := call(action)
 	c.vpc = found.VPC
-	c.endpoint = found.Endpoint
-	return err
-}
-
-func (c *Client) createZone() error {
-	body, err := c.post("route53", "/2013-04-01/hostedzone",
-		`<CreateHostedZoneRequest><Name>calibration.example</Name><CallerReference>1</CallerReference></CreateHostedZoneRequest>`)
-	if err != nil {
-		return err
-	}
-	var zone struct {
-		ID string `xml:"HostedZone>Id"`
-	}
-	err = xml.Unmarshal(body, &zone)
-	c.zonePath = "/2013-04-01" + zone.ID
-	return err
+	return call(action)
 }
 
 func (c *Client) post(service, path, body string) ([]byte, error) {
@@ -167,31 +142,6 @@ func (c *Client) Resolve() error {
 		return nil
 	}
 	return query(c.addresses.DNS, c.publicHost)
-}
-
-// AskNameServer asks the name server for the API's address.
-func (c *Client) AskNameServer() error { return query(c.addresses.NameServer, c.publicHost) }
-
-const newRecord = `<ChangeResourceRecordSetsRequest><ChangeBatch><Changes><Change><Action>CREATE</Action><ResourceRecordSet>
-	<Name>%s</Name><Type>A</Type><TTL>1</TTL><ResourceRecords><ResourceRecord><Value>192.0.2.1</Value></ResourceRecord></ResourceRecords>
-	</ResourceRecordSet></Change></Changes></ChangeBatch></ChangeResourceRecordSetsRequest>`
-
-// PublishName creates a record, and waits until the name server returns it.
-func (c *Client) PublishName() error {
-	name := strings.ToLower(rand.Text()) + ".calibration.example"
-	if _, err := c.post("route53", c.zonePath+"/rrset", fmt.Sprintf(newRecord, name)); err != nil {
-		return err
-	}
-	acknowledged := time.Now()
-	err := query(c.addresses.NameServer, name)
-	for err != nil && time.Since(acknowledged) < requestTimeout {
-		time.Sleep(Interval / 2)
-		err = query(c.addresses.NameServer, name)
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.publications = append(c.publications, &sample{sent: acknowledged, ended: time.Now()})
-	return err
 }
 
 // query sends one query for an A record, because net.Resolver would repeat a failed query.

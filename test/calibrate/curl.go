@@ -74,6 +74,15 @@ func (c *curl) addSample(took time.Duration, failed bool) {
 	slices.SortFunc(c.samples, func(a, b *sample) int { return a.sent.Compare(b.sent) })
 }
 
+// takeSamples returns and forgets the requests that have ended.
+func (c *curl) takeSamples() Samples {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	taken := c.samples
+	c.samples = nil
+	return taken
+}
+
 func (c *curl) get() error {
 	id := c.lastID.Add(1)
 	done := make(chan curlResult, 1)

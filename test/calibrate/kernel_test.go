@@ -18,23 +18,14 @@ type kernelFault struct {
 	begin, end string
 }
 
-const (
-	fillDisk  = "cat /dev/zero > DISK/filler || true; sync DISK; cat /dev/zero > DISK/filler2 || true"
-	limitRate = `tc qdisc add dev lo root handle 1: htb
-		tc class add dev lo parent 1: classid 1:1 htb rate 5000bps burst 10 cburst 10
-		tc class add dev lo parent 1: classid 1:2 htb rate 5000bps burst 10 cburst 10
-		tc filter add dev lo parent 1: protocol ip u32 match ip dport PORT 0xffff flowid 1:1
-		tc filter add dev lo parent 1: protocol ip u32 match ip sport PORT 0xffff flowid 1:2`
-)
+const fillDisk = "cat /dev/zero > DISK/filler || true; sync DISK; cat /dev/zero > DISK/filler2 || true"
 
+// kernelFaults omits the faults that the manual describes as different from the kernel's.
 var kernelFaults = []kernelFault{
 	{"disk n1 hang", "nodes", "fsfreeze --freeze DISK", "fsfreeze --unfreeze DISK"},
 	{"disk edge1 hang", "edges", "fsfreeze --freeze DISK", "fsfreeze --unfreeze DISK"},
-	{"disk n1 full", "nodes", fillDisk, "rm DISK/filler*"},
 	{"disk edge1 full", "edges", fillDisk, "rm DISK/filler*"},
 	{"links clients edges blackhole", "", "iptables -A INPUT -p tcp --dport PORT -j DROP", "iptables -F"},
-	{"links clients edges cut", "", "iptables -A INPUT -p tcp --dport PORT -j REJECT --reject-with tcp-reset", "iptables -F"},
-	{"links clients edges rate 5KB", "", limitRate, "tc qdisc del dev lo root"},
 }
 
 // outcome is what one request of the client got.
@@ -50,12 +41,12 @@ func (o outcome) String() string {
 	return fmt.Sprintf("succeeded in %.0f ms", o.milliseconds)
 }
 
-var comparedRequests = []figure{{writes, slowest}, {apiCalls, slowest}, {queries, slowest}}
+var comparedGroups = []string{writes, apiCalls, queries}
 
 func outcomesOf(client *Client) (all []outcome) {
-	for _, f := range comparedRequests {
+	for _, group := range comparedGroups {
 		began := time.Now()
-		err := f.request(client)()
+		err := requestOf(client, group)()
 		all = append(all, outcome{err, 1000 * time.Since(began).Seconds()})
 	}
 	return all
@@ -66,20 +57,17 @@ func TestCalibrateAgainstKernel(t *testing.T) {
 		return
 	}
 	l := newLab(t)
-	results := newTable("FAULT\tREQUEST\tKERNEL\tINJECTED")
 	for _, f := range kernelFaults {
-		name := "kernel: " + f.injected
-		runIfSelected(t, name, func(t *testing.T) {
+		runIfSelected(t, "kernel: "+f.injected, func(t *testing.T) {
 			want := l.outcomesUnderKernel(t, f)
 			got := l.outcomesUnderInjection(t, f)
-			for i, request := range comparedRequests {
-				agrees := (got[i].err == nil) == (want[i].err == nil) &&
-					request.agrees(got[i].milliseconds, want[i].milliseconds, realTarget)
-				results.addRow(t, agrees, "", name, request.group, want[i].String(), got[i].String())
+			for i, group := range comparedGroups {
+				if (got[i].err == nil) != (want[i].err == nil) || !areClose(got[i].milliseconds, want[i].milliseconds) {
+					t.Errorf("%s: the request %v under the injected fault, but %v under the kernel's", group, got[i], want[i])
+				}
 			}
 		})
 	}
-	results.print(t)
 }
 
 func (l lab) outcomesUnderInjection(t *testing.T, f kernelFault) []outcome {

@@ -19,18 +19,24 @@ type pair struct {
 	// upstream is the node that serves the edge and the DNS server.
 	leader, upstream string
 	mild, severe     string
+	// severeTime is the duration of the severe fault. A short fault is repeated.
+	severeTime time.Duration
 }
 
 const rolesFormat = "%d nodes, %s leads, %s serves"
 
 func (p pair) String() string {
-	return fmt.Sprintf(rolesFormat+"; %s; %s", p.nodes, p.leader, p.upstream, p.mild, p.severe)
+	return fmt.Sprintf(rolesFormat+"; %s; %s; %v", p.nodes, p.leader, p.upstream, p.mild, p.severe, p.severeTime)
 }
 
 func parsePair(text string) (p pair, err error) {
 	parts := strings.Split(text, "; ")
 	_, err = fmt.Sscanf(parts[0], rolesFormat, &p.nodes, &p.leader, &p.upstream)
-	if err != nil || len(parts) != 3 {
+	p.severeTime = longestSevereTime
+	if err == nil && len(parts) == 4 {
+		p.severeTime, err = time.ParseDuration(parts[3])
+	}
+	if err != nil || len(parts) < 3 || len(parts) > 4 || p.severeTime <= 0 {
 		return p, fmt.Errorf("the pair %q must have the form %q", text, knownPairs[0])
 	}
 	p.mild = parts[1]
@@ -48,14 +54,16 @@ func (p pair) nodeNames() (names []string) {
 // knownPairs run before the drawn pairs. The cluster's address prefers n1.
 var knownPairs = []pair{
 	// A slow node must not delay the notice that another is cut off, but must get its time if the majority needs it.
-	{5, "n2", "n1", "links n3 nodes delay 500ms", "links n1 nodes blackhole"},
-	{3, "n1", "n1", "links n3 nodes delay 300ms", "process n2 pause"},
-	{3, "n2", "n1", "links n3 nodes delay 300ms", "process n2 kill"},
+	{5, "n2", "n1", "links n3 nodes delay 500ms", "links n1 nodes blackhole", longestSevereTime},
+	{3, "n1", "n1", "links n3 nodes delay 300ms", "process n2 pause", longestSevereTime},
+	{3, "n2", "n1", "links n3 nodes delay 300ms", "process n2 kill", longestSevereTime},
 	// A backlog must pass a narrow link, and must not take many round trips on a long link.
-	{3, "n1", "n1", "links n3 nodes rate 12KB", "process n3 kill"},
-	{3, "n1", "n1", "links n3 nodes delay 400ms", "links n3 nodes blackhole"},
+	{3, "n1", "n1", "links n3 nodes rate 12KB", "process n3 kill", longestSevereTime},
+	{3, "n1", "n1", "links n3 nodes delay 400ms", "links n3 nodes blackhole", longestSevereTime},
 	// Writes must wait for an election, even at a node that has never forwarded a write.
-	{5, "n1", "n2", "links nodes nodes delay 30ms", "process n1 pause"},
+	{5, "n1", "n2", "links nodes nodes delay 30ms", "process n1 pause", longestSevereTime},
+	// Writes that wait at a node must outlast a short cut.
+	{3, "n2", "n1", "links n3 nodes delay 5ms", "links n1 nodes blackhole", 1400 * time.Millisecond},
 }
 
 // memberFaults returns the rows of the table of faults that slow one member down or that take it out, in a fixed order.
@@ -89,6 +97,9 @@ func drawPair(seed uint64) pair {
 	mild, severe := memberFaults()
 	p.mild = drawFault(random, mild, first)
 	p.severe = drawFault(random, severe, members[random.IntN(len(members))])
+	// Each order of magnitude is equally likely, because timeouts have any size.
+	ratio := math.Pow(float64(longestSevereTime/shortestSevereTime), random.Float64())
+	p.severeTime = time.Duration(float64(shortestSevereTime) * ratio).Round(100 * time.Millisecond)
 	return p
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"regexp"
@@ -19,7 +20,13 @@ import (
 const (
 	// settleTime lets the nodes measure the mild fault.
 	settleTime = 4 * time.Second
-	severeTime = 12 * time.Second
+	// These limit the drawn durations of a severe fault.
+	shortestSevereTime = 500 * time.Millisecond
+	longestSevereTime  = 12 * time.Second
+	// maxRepetitions limits how often a short fault is injected to fill longestSevereTime.
+	maxRepetitions = 8
+	// pairInterval is the time between two requests.
+	pairInterval = 100 * time.Millisecond
 	// afterTime is how long the requests continue after the severe fault.
 	afterTime = 2 * time.Second
 	// recoveryLimit is the time after which a recovery counts as infinite. It lets the backlog pass at 10 KB/s.
@@ -61,7 +68,7 @@ func secondsUntil(began time.Time, holds func() bool) float64 {
 		if time.Since(began) > recoveryLimit {
 			return math.Inf(1)
 		}
-		time.Sleep(2 * Interval)
+		time.Sleep(2 * pairInterval)
 	}
 	return time.Since(began).Seconds()
 }
@@ -148,18 +155,19 @@ func (r *pairRun) measure() (h harm, err error) {
 		return h, err
 	}
 	time.Sleep(settleTime)
-	if err := r.addFault(r.severe, severeTime); err != nil {
+	if err := r.addFault(r.severe, r.severeTime); err != nil {
 		return h, err
 	}
 	began := time.Now()
-	stopWrites := Repeat(r.client.Write)
-	stopCalls := Repeat(r.client.Call)
+	stopWrites := Repeat(pairInterval, r.client.Write)
+	stopCalls := Repeat(pairInterval, r.client.Call)
 	var group sync.WaitGroup
 	// If the revocation never succeeds, the time until the refusal shows that.
 	group.Go(func() { _ = retry(r.client.Revoke) })
 	group.Go(func() { h[untilRefused] = secondsUntil(began, r.client.IsRefused) })
 
-	time.Sleep(severeTime + afterTime)
+	err = r.repeatSevereFault()
+	time.Sleep(afterTime)
 	ended := time.Now()
 	group.Go(func() { h[failedCalls] = stopCalls().ErrorPercent() })
 	writes := stopWrites()
@@ -167,7 +175,37 @@ func (r *pairRun) measure() (h harm, err error) {
 	h[untilWritesResume] = writes.LongestPause(began, ended).Seconds()
 	h[untilCaughtUp] = r.awaitCatchUp(ended)
 	group.Wait()
-	return h, nil
+	return h, err
+}
+
+// repeatSevereFault waits for the end of the severe fault, and repeats a short fault, because its harm depends on the phase of
+// periodic checks. The random pauses vary that phase.
+func (r *pairRun) repeatSevereFault() error {
+	time.Sleep(r.severeTime)
+	for range min(longestSevereTime/r.severeTime, maxRepetitions) - 1 {
+		time.Sleep(time.Second + rand.N(time.Second))
+		if err := retry(func() error { return r.addFault(r.severe, r.severeTime) }); err != nil {
+			return err
+		}
+		time.Sleep(r.severeTime)
+	}
+	return nil
+}
+
+// checkLedger ends the faults, and returns an error if the cluster lacks a write that it has acknowledged.
+func (r *pairRun) checkLedger() error {
+	if err := r.do("fault", "clear"); err != nil {
+		return err
+	}
+	var lost []string
+	err := retry(func() (err error) {
+		lost, err = r.client.LostWrites()
+		return err
+	})
+	if len(lost) > 0 {
+		return fmt.Errorf("%s has lost %d acknowledged writes: %q", r.binary, len(lost), lost)
+	}
+	return err
 }
 
 var appliedIndex = regexp.MustCompile(`(?m)^postern_cluster_applied_index\S* (\d+)$`)

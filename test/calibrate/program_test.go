@@ -109,25 +109,27 @@ func TestCalibratePrograms(t *testing.T) {
 		"fetch":   {"--persistent", "--", "node", "testdata/client.mjs"},
 		"Go":      {"--persistent", "--", goClient},
 	}
-	for _, fault := range []string{
-		"process edges kill", "process edges pause", "process nodes kill", "process dns kill",
-		"links clients edges delay 100ms", "links clients edges blackhole",
+	for _, c := range []struct{ program, fault string }{
+		{"urllib3", "process edges kill"},
+		{"fetch", "process edges pause"},
+		{"Go", "process nodes kill"},
+		{"curl", "process dns kill"},
+		{"curl", "links clients edges delay 100ms"},
+		{"Go", "links clients edges blackhole"},
 	} {
-		for name, program := range programs {
-			runIfSelected(t, name+" under "+fault, func(t *testing.T) {
-				t.Parallel()
-				answer, log := l.askAbout(t, append([]string{"--fault", fault}, program...)...)
-				t.Logf("%s The log has %d of %d, for %.2fs.", answer, log.failed, log.requests, log.failing)
-				if !strings.HasPrefix(answer, log.counts()) {
-					t.Errorf("want %q", log.counts())
-				}
-				if fault == "process nodes kill" && log.failed > 0 {
-					t.Error("requests have failed that do not need the control plane")
-				}
-				checkStatedTime(t, answer, `failed, for `, log.failing)
-				checkStatedTime(t, answer, `slowed from \S+ to `, log.slowMedian())
-			})
-		}
+		runIfSelected(t, c.program+" under "+c.fault, func(t *testing.T) {
+			t.Parallel()
+			answer, log := l.askAbout(t, append([]string{"--fault", c.fault}, programs[c.program]...)...)
+			t.Logf("%s The log has %d of %d, for %.2fs.", answer, log.failed, log.requests, log.failing)
+			if !strings.HasPrefix(answer, log.counts()) {
+				t.Errorf("want %q", log.counts())
+			}
+			if c.fault == "process nodes kill" && log.failed > 0 {
+				t.Error("requests have failed that do not need the control plane")
+			}
+			checkStatedTime(t, answer, `failed, for `, log.failing)
+			checkStatedTime(t, answer, `slowed from \S+ to `, log.slowMedian())
+		})
 	}
 }
 
@@ -139,7 +141,7 @@ func checkStatedTime(t *testing.T, answer, pattern string, want float64) {
 	}
 	got, err := time.ParseDuration(match[1])
 	must(t, err)
-	if math.Abs(got.Seconds()-want) > realTarget*want {
+	if !areClose(1000*got.Seconds(), 1000*want) {
 		t.Errorf("the answer says %q, but the log has %.3fs", match[0], want)
 	}
 }

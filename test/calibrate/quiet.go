@@ -1,14 +1,18 @@
 package calibrate
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -22,6 +26,8 @@ type QuietClient struct {
 	edges   *http.Client
 	// openHost always admits the client, and revokedHost does so until Revoke.
 	openHost, revokedHost string
+	// ledger holds the ID of each acknowledged write.
+	ledger sync.Map
 }
 
 const denyEverybody = `{"Statement": {"Effect": "Deny", "Principal": "*", "Action": "execute-api:Invoke", "Resource": "execute-api:/*"}}`
@@ -65,8 +71,41 @@ func (c *QuietClient) revokedPath() string {
 
 // Write commits a change that adds about 2 KB to the log, so that a member which misses some seconds has a real backlog.
 func (c *QuietClient) Write() error {
-	_, err := c.control.post("apigateway", "/apikeys", fmt.Sprintf(`{"name": "quiet", "description": "%0500d"}`, 0))
-	return err
+	body, err := c.control.post("apigateway", "/apikeys", fmt.Sprintf(`{"name": "quiet", "description": "%0500d"}`, 0))
+	var key struct{ ID string }
+	if err := cmp.Or(err, json.Unmarshal(body, &key)); err != nil {
+		return err
+	}
+	c.ledger.Store(key.ID, true)
+	return nil
+}
+
+// LostWrites returns the IDs of the acknowledged writes that the cluster lacks.
+func (c *QuietClient) LostWrites() (lost []string, err error) {
+	isStored := map[string]bool{}
+	for query := "limit=500"; query != ""; {
+		var page struct {
+			Item     []struct{ ID string }
+			Position string
+		}
+		body, err := c.control.send(http.MethodGet, "apigateway", "/apikeys?"+query, "")
+		if err := cmp.Or(err, json.Unmarshal(body, &page)); err != nil {
+			return nil, err
+		}
+		for _, key := range page.Item {
+			isStored[key.ID] = true
+		}
+		query = ""
+		if page.Position != "" {
+			query = "limit=500&position=" + url.QueryEscape(page.Position)
+		}
+	}
+	for id := range c.ledger.Range {
+		if !isStored[id.(string)] {
+			lost = append(lost, id.(string))
+		}
+	}
+	return lost, nil
 }
 
 // Call calls the API that always admits the client.

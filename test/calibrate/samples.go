@@ -7,25 +7,26 @@ import (
 	"time"
 )
 
-// Interval is the time between two requests, of the client and of the lab's load.
-const Interval = 100 * time.Millisecond
-
 type sample struct {
 	sent, ended time.Time
 	failed      bool
+	// hasStatus is true if the lab's history gives the response's HTTP status.
+	hasStatus bool
 }
+
+func (s *sample) milliseconds() float64 { return 1000 * s.ended.Sub(s.sent).Seconds() }
 
 // Samples holds requests in the order in which they were sent. Its figures are milliseconds or percentages, and NaN if
 // they are unknown.
 type Samples []*sample
 
-// Repeat starts a request at every Interval, without waiting for earlier requests, until stop is called.
-func Repeat(request func() error) (stop func() Samples) {
+// Repeat starts a request at every interval, without waiting for earlier requests, until stop is called.
+func Repeat(interval time.Duration, request func() error) (stop func() Samples) {
 	var samples Samples
 	var group sync.WaitGroup
 	stopped := make(chan struct{})
 	group.Go(func() {
-		for ticks := time.Tick(Interval); ; {
+		for ticks := time.Tick(interval); ; {
 			select {
 			case <-stopped:
 				return
@@ -51,47 +52,34 @@ func (all Samples) SentBetween(from, to time.Time) Samples {
 	return slices.DeleteFunc(slices.Clone(all), func(s *sample) bool { return s.sent.Before(from) || s.sent.After(to) })
 }
 
-// Latency returns a quantile of the latencies. A failed request counts as infinitely slow.
-func (all Samples) Latency(quantile float64) float64 {
-	if len(all) == 0 {
-		return math.NaN()
-	}
+// Latencies returns the sorted latencies. A failed request counts as infinitely slow.
+func (all Samples) Latencies() []float64 {
 	latencies := make([]float64, len(all))
 	for i, s := range all {
-		latencies[i] = 1000 * s.ended.Sub(s.sent).Seconds()
+		latencies[i] = s.milliseconds()
 		if s.failed {
 			latencies[i] = math.Inf(1)
 		}
 	}
 	slices.Sort(latencies)
-	return latencies[int(quantile*float64(len(latencies)-1))]
+	return latencies
+}
+
+// quantile returns the least of some sorted values that a share of the values do not exceed.
+func quantile(sorted []float64, share float64) float64 {
+	if len(sorted) == 0 {
+		return math.NaN()
+	}
+	return sorted[int(math.Ceil(share*float64(len(sorted))))-1]
+}
+
+// Failures returns the number of requests that failed.
+func (all Samples) Failures() int {
+	return len(slices.DeleteFunc(slices.Clone(all), func(s *sample) bool { return !s.failed }))
 }
 
 // ErrorPercent returns the share of the requests that failed.
-func (all Samples) ErrorPercent() float64 {
-	failed := 0.0
-	for _, s := range all {
-		if s.failed {
-			failed++
-		}
-	}
-	return 100 * failed / float64(len(all))
-}
-
-// RecoverySince returns the time until the first success among the last affected request and all later requests, or 0 if no
-// request was affected. A request is affected if it failed, or took more than slow milliseconds.
-func (all Samples) RecoverySince(began time.Time, slow float64) float64 {
-	first := math.Inf(1)
-	for _, s := range slices.Backward(all) {
-		if !s.failed {
-			first = min(first, 1000*s.ended.Sub(began).Seconds())
-		}
-		if s.ended.After(began) && (s.failed || 1000*s.ended.Sub(s.sent).Seconds() > slow) {
-			return first
-		}
-	}
-	return 0
-}
+func (all Samples) ErrorPercent() float64 { return 100 * float64(all.Failures()) / float64(len(all)) }
 
 // LongestPause returns the longest time within a period in which no request succeeded.
 func (all Samples) LongestPause(from, to time.Time) (longest time.Duration) {

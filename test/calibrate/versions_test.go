@@ -52,7 +52,7 @@ var harmKinds = [numHarmKinds]struct {
 	name, unit string
 	slack      float64
 }{
-	failedWrites:      {"failed writes", "%", 5},
+	failedWrites:      {"failed writes", "%", 2},
 	failedCalls:       {"failed calls", "%", 5},
 	untilWritesResume: {"writes resume", " s", 1.5},
 	untilRefused:      {"caller refused", " s", 1.5},
@@ -187,7 +187,7 @@ func runSideBySide(t *testing.T, p pair, binaries [2]string, backendURL string) 
 	for i := range runs {
 		group.Go(func() (err error) {
 			results[i], err = runs[i].measure()
-			return errors.Join(err, runs[i].do("fault", "clear"))
+			return errors.Join(err, runs[i].checkLedger())
 		})
 	}
 	if err := group.Wait(); err != nil {
