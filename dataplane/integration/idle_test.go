@@ -39,8 +39,11 @@ func TestConnectionsFollowConcurrentCalls(t *testing.T) {
 				for _, l := range inUse {
 					d.keep(l)
 				}
-				if d.count > largest {
-					t.Fatalf("seed %d: %d connections are idle after at most %d concurrent calls", seed, d.count, largest)
+				d.mu.Lock()
+				idle := d.count
+				d.mu.Unlock()
+				if idle > largest {
+					t.Fatalf("seed %d: %d connections are idle after at most %d concurrent calls", seed, idle, largest)
 				}
 				time.Sleep(pauses[r.IntN(len(pauses))])
 			}
