@@ -123,7 +123,7 @@ test-one-address: ## Tests: `make test` where 127.0.0.1 is the only address on l
 
 # The race detector needs its own build of every package, so it runs only where it can find something: in packages
 # whose code or tests start goroutines. RACE_EXCLUDED lists those whose tests start processes or run on one goroutine.
-RACE_EXCLUDED := test/.*|chaos|chaos/sim|controlplane/cluster/search|cmd/postern|dataplane/policy(/.+)?
+RACE_EXCLUDED := test/.*|chaos|chaos/sim|controlplane/cluster/search|cmd/postern(/policy)?|dataplane/policy(/.+)?
 RACE_EXCLUDED := $(RACE_EXCLUDED)|controlplane/service/(apigateway|ec2|iam|resolver|route53)(/.+)?
 RACE_EXCLUDED := $(RACE_EXCLUDED)|controlplane/emulator/(cloudformation|lambda)(/.+)?
 CONCURRENT = $(shell git grep -lE '^\s+go [a-z]|\.Go\b|AfterFunc|RunParallel|httptest\.New(TLS|Unstarted)?Server' -- '*.go' ':!:*/testdata/*' | xargs -n 1 dirname | sort -u | \
