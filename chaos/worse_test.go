@@ -64,7 +64,9 @@ func TestWorseClientGetsNoBetterResult(t *testing.T) {
 		limit := []float64{0, 10, 25}[r.IntN(3)]
 		t.Run(fmt.Sprintf("seed %d, %s", seed, w.name), func(t *testing.T) {
 			t.Logf("%+v, %+v, then %+v, with the limit %g%%", f, better, worse, limit)
-			before, again, after := repeat(t, f, better, 4*seed), repeat(t, f, better, 4*seed+1000), repeat(t, f, worse, 4*seed)
+			before := repeat(t, f, better, 4*seed)
+			again := repeat(t, f, better, 4*seed+1000)
+			after := repeat(t, f, worse, 4*seed)
 			if got := seriesOf(again).SummarizeAgainst(seriesOf(before), "", &limit); got.Evidence.Status() == evidence.Failed {
 				t.Errorf("an equal client fails: %s", got.Sentence)
 			}

@@ -129,7 +129,9 @@ func (s *Set) effectOf(f Fault, samples map[string][]calls.Sample, horizon int64
 		}
 		showsNoEffect := effect.Recovery.State == Unaffected || effect.IsAtClient && failsAsBefore(f, all)
 		if showsNoEffect && s.hasMissed(f, effect) {
-			effect.Recovery = Recovery{State: NotExposed, Resolution: effect.Recovery.Resolution, IsBackground: effect.Recovery.IsBackground}
+			effect.Recovery.State = NotExposed
+			effect.Recovery.Time = 0
+			effect.Recovery.AfterEnd = 0
 		}
 		for period, w := range f.Periods {
 			figures := figuresOf(s.Calls.StatsIn(service.Group, w))
