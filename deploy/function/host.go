@@ -122,8 +122,10 @@ type Host struct {
 	pending atomic.Int64
 
 	mu sync.Mutex
-	// queue holds the events that no process has taken yet.
+	// queue holds the events that no process has taken yet. An asynchronous event waits in async, and has nil in the queue.
+	// Such events thereby keep their order when the newest waiters go first.
 	queue fairshare.Line[*event]
+	async []*event
 	// concurrency is the current limit on the processes, and notedLimit the time of the last log line about it.
 	concurrency int
 	notedLimit  time.Time
@@ -224,9 +226,26 @@ func (h *Host) enqueue(e *event) error {
 		p.events <- e
 		return nil
 	}
-	e.place = h.queue.Join(e)
+	if e.async {
+		h.async = append(h.async, e)
+		h.queue.Join(nil)
+	} else {
+		e.place = h.queue.Join(e)
+	}
 	h.startNeededProcesses()
 	return nil
+}
+
+// dequeue removes and returns the event whose turn it is. The queue must not be empty, and h.mu is held.
+func (h *Host) dequeue() *event {
+	e, isOldest := h.queue.Next()
+	if e == nil {
+		e = h.async[0]
+		h.async[0] = nil
+		h.async = h.async[1:]
+	}
+	e.wasOldest = isOldest
+	return e
 }
 
 // noteLimit logs now and then that events wait because the function has all the processes that it may have.
@@ -254,8 +273,7 @@ func (h *Host) awaitEvent(gone <-chan struct{}, p *process) *event {
 		h.mu.Unlock()
 		return nil
 	case h.queue.Len() > 0:
-		e, isOldest := h.queue.Next()
-		e.wasOldest = isOldest
+		e := h.dequeue()
 		h.mu.Unlock()
 		return e
 	}
@@ -373,7 +391,7 @@ func (h *Host) handleExit(p *process, failure *Report) {
 	unexpected := failure != nil && !p.retired && !h.closed
 	var waiting *event
 	if unexpected && h.queue.Len() > 0 {
-		waiting, _ = h.queue.Next()
+		waiting = h.dequeue()
 	}
 	// Start replacement processes, because other events may have been waiting for this process.
 	h.startNeededProcesses()
@@ -400,8 +418,7 @@ func (h *Host) Close() {
 		p.kill()
 	}
 	for h.queue.Len() > 0 {
-		e, _ := h.queue.Next()
-		e.deliverResult(Result{Payload: errorPayload("Runtime.ExitError", "the function is being stopped"), Failed: true})
+		h.dequeue().deliverResult(Result{Payload: errorPayload("Runtime.ExitError", "the function is being stopped"), Failed: true})
 	}
 	h.mu.Unlock()
 	h.exits.Wait()

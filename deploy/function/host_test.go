@@ -402,3 +402,24 @@ func TestBusyFunction(t *testing.T) {
 		t.Errorf("the log does not name the limit once: %v\n%s", err, text)
 	}
 }
+
+func TestAsynchronousEventsKeepTheirOrder(t *testing.T) {
+	h := New(Config{})
+	// No process starts, so all events wait.
+	h.concurrency = 0
+	for _, name := range []string{"first", "old", "new", "caller"} {
+		e := newEvent(Call{ARN: name})
+		e.async = name == "old" || name == "new"
+		if err := h.enqueue(e); err != nil {
+			t.Fatal(err)
+		}
+	}
+	got := []string{h.dequeue().ARN}
+	h.queue.NoteWaste(1)
+	for h.queue.Len() > 0 {
+		got = append(got, h.dequeue().ARN)
+	}
+	if want := []string{"first", "caller", "old", "new"}; !slices.Equal(got, want) {
+		t.Errorf("got the events %q, want %q", got, want)
+	}
+}
