@@ -19,12 +19,11 @@ var (
 )
 
 const (
-	// sampleInterval is the time between two requests, of the witness and of the lab's load.
-	sampleInterval = 50 * time.Millisecond
-	// simulatedInterval takes the place of sampleInterval where the answer is known.
-	simulatedInterval = 100 * time.Millisecond
-	// realFaultTime yields 160 requests on each side, with which a difference in 22% of the requests shows.
-	realFaultTime = 8 * time.Second
+	// sampleInterval is the time between two requests, of the witness and of the lab's load. Twice this rate saturates two
+	// cores, and each new curl process then waits for the CPU longer than the lab's clients do.
+	sampleInterval = 100 * time.Millisecond
+	// realFaultTime yields 120 requests on each side, with which a difference in a quarter of the requests shows.
+	realFaultTime = 12 * time.Second
 )
 
 // runIfSelected runs a subtest, unless -only excludes it.
@@ -44,7 +43,7 @@ func TestSimulatedFigures(t *testing.T) {
 			want := c.known
 			margin := 0.03 * want.high
 			if want.kind != median && want.kind != errorRate {
-				margin += float64(simulatedInterval.Milliseconds())
+				margin += float64(sampleInterval.Milliseconds())
 			}
 			if got := l.simulate(t, c); got < want.low-margin || got > want.high+margin || math.IsNaN(got) {
 				t.Errorf("%v is %g, want %g to %g", want.figure, got, want.low, want.high)
@@ -66,7 +65,7 @@ func TestCalibrate(t *testing.T) {
 		runIfSelected(t, c.String(), func(t *testing.T) {
 			experiment := strings.ReplaceAll(c.experiment(realFaultTime), someBackend, backend)
 			var measured output
-			witnessed := witness(client, c.groups(), func() { measured = l.run(t, experiment, sampleInterval, "--dir", dir).read(t) })
+			witnessed := witness(client, c.groups(), func() { measured = l.run(t, experiment, "--dir", dir).read(t) })
 			for _, group := range c.groups() {
 				ofLab := measured.history.underFault(measured.history.requests[group])
 				ofWitness := measured.history.underFault(witnessed[group])

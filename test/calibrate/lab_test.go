@@ -105,7 +105,7 @@ func (l lab) simulate(t *testing.T, c calibration) float64 {
 		values = make([]float64, 3)
 	}
 	for i := range values {
-		run := l.run(t, c.experiment(4*time.Second), simulatedInterval, "--sim", "--dns-profile", "instant", "--seed", fmt.Sprint(i+1))
+		run := l.run(t, c.experiment(4*time.Second), "--sim", "--dns-profile", "instant", "--seed", fmt.Sprint(i+1))
 		values[i] = run.read(t).valueOf(c.known.figure)
 	}
 	slices.Sort(values)
@@ -115,11 +115,11 @@ func (l lab) simulate(t *testing.T, c calibration) float64 {
 // finishedRun is the standard output and the directory of a run.
 type finishedRun struct{ stdout, dir string }
 
-func (l lab) run(t *testing.T, experiment string, interval time.Duration, flags ...string) finishedRun {
+func (l lab) run(t *testing.T, experiment string, flags ...string) finishedRun {
 	file := filepath.Join(t.TempDir(), "experiment.yaml")
 	out := filepath.Join(t.ArtifactDir(), filepath.Base(filepath.Dir(file)))
 	must(t, os.WriteFile(file, []byte(experiment), 0o600))
-	args := []string{"chaos", "run", file, "-o", "json", "--out", out, "--rate", fmt.Sprint(1 / interval.Seconds())}
+	args := []string{"chaos", "run", file, "-o", "json", "--out", out, "--rate", fmt.Sprint(1 / sampleInterval.Seconds())}
 	// The exit code does not matter, because the client's failed requests make a run inconclusive.
 	result, err := clusters.Run(t.Context(), l.binary, append(args, flags...)...)
 	must(t, err)

@@ -25,7 +25,7 @@ func TestRulesFindAWrongLab(t *testing.T) {
 	for _, fault := range []string{failing, slow} {
 		for _, seed := range []string{"1", "2"} {
 			experiment := calibration{fault: fault}.experiment(realFaultTime)
-			runs[fault] = append(runs[fault], l.run(t, experiment, sampleInterval, "--sim", "--dns-profile", "instant", "--seed", seed))
+			runs[fault] = append(runs[fault], l.run(t, experiment, "--sim", "--dns-profile", "instant", "--seed", seed))
 		}
 	}
 	for name, c := range map[string]struct {
