@@ -64,8 +64,12 @@ func TestCalibrate(t *testing.T) {
 	for _, c := range realCases {
 		runIfSelected(t, c.String(), func(t *testing.T) {
 			experiment := strings.ReplaceAll(c.experiment(realFaultTime), someBackend, backend)
+			flags := []string{"--dir", dir}
+			if c.labRate > 0 {
+				flags = append(flags, "--rate", fmt.Sprint(c.labRate))
+			}
 			var measured output
-			witnessed := witness(client, c.groups(), func() { measured = l.run(t, experiment, "--dir", dir).read(t) })
+			witnessed := witness(client, c.groups(), func() { measured = l.run(t, experiment, flags...).read(t) })
 			for _, group := range c.groups() {
 				ofLab := measured.history.underFault(measured.history.requests[group])
 				ofWitness := measured.history.underFault(witnessed[group])

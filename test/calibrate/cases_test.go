@@ -9,6 +9,8 @@ import (
 type calibration struct {
 	// background, if set, is a fault that lasts for the whole run.
 	background, fault string
+	// labRate, if set, replaces the rate of the lab's load, which otherwise equals the witness's.
+	labRate float64
 	// known, if set, is a figure that follows from the fault and the cluster's design.
 	known *knownAnswer
 }
@@ -31,7 +33,8 @@ var realCases = []calibration{
 	{fault: "endpoints all late 1s"},
 	{background: "links clients dns delay 50ms", fault: "links clients edges delay 50ms"},
 	{fault: "links clients dns loss 30%"},
-	{fault: "process dns1 kill"},
+	// A client that repeats refused queries too eagerly disturbs the lab's other clients only at a higher rate.
+	{fault: "process dns1 kill", labRate: 30},
 	{fault: "process edges pause"},
 	{fault: "region us-west-2 down"},
 	{fault: "backend " + someBackend + " slow 200ms"},
