@@ -22,8 +22,10 @@ const (
 	// wait for one check of another node, and then for one of their own node.
 	recheckInterval = 250 * time.Millisecond
 	// minLostTime is the least time between the starts of two failed checks after which a node's connections may be closed.
-	// Requests that wait at the node outlast a shorter loss of contact.
-	minLostTime = time.Second
+	// Requests that wait at the node outlast a cut of 1.3 s, after which the node needs up to 0.4 s to reach the leader.
+	minLostTime = 1750 * time.Millisecond
+	// minPausedTime replaces minLostTime for a node that the supervisor has paused.
+	minPausedTime = time.Second
 )
 
 // nodeHealth describes a node's latest series of health checks with the same result.
@@ -41,7 +43,9 @@ func (h *nodeHealth) record(began time.Time, hasPassed bool) {
 	h.lastBegan = began
 }
 
-func (h nodeHealth) isLost() bool { return h.isFailing && h.lastBegan.Sub(h.firstBegan) >= minLostTime }
+func (h nodeHealth) hasFailedFor(least time.Duration) bool {
+	return h.isFailing && h.lastBegan.Sub(h.firstBegan) >= least
+}
 
 // failsDespite reports whether another node's checks prove that there was a leader while this node failed. All nodes fail
 // during an election, but they neither begin nor end to fail at the same moment.
@@ -118,7 +122,11 @@ func (f *apiBalancer) closeConnsIfLost(n *member) {
 	isBetter := func(other *member) bool {
 		return !slices.Contains(awake, n) || f.health[n].failsDespite(f.health[other])
 	}
-	if !leaving && f.health[n].isLost() && slices.ContainsFunc(awake, isBetter) {
+	least := minLostTime
+	if !slices.Contains(awake, n) {
+		least = minPausedTime
+	}
+	if !leaving && f.health[n].hasFailedFor(least) && slices.ContainsFunc(awake, isBetter) {
 		for conn := range f.conns[n] {
 			_ = conn.Close()
 		}

@@ -106,8 +106,8 @@ func TestNodeIsLostAfterATimeAndNotAfterANumberOfChecks(t *testing.T) {
 		start := time.Now()
 		for failing := time.Duration(0); failing < 2*minLostTime; failing += interval {
 			health.record(start.Add(failing), false)
-			if health.isLost() != (failing >= minLostTime) {
-				t.Fatalf("after checks have failed every %v for %v, isLost returns %v", interval, failing, health.isLost())
+			if got := health.hasFailedFor(minLostTime); got != (failing >= minLostTime) {
+				t.Fatalf("after checks have failed every %v for %v, hasFailedFor returns %v", interval, failing, got)
 			}
 		}
 	}
