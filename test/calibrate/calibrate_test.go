@@ -85,7 +85,11 @@ func TestCalibrate(t *testing.T) {
 }
 
 func describe(requests Samples) string {
-	return fmt.Sprintf("%d of %d failed, median %.0f ms", requests.Failures(), len(requests), quantile(requests.Latencies(), 0.5))
+	text := fmt.Sprintf("%d of %d failed", requests.Failures(), len(requests))
+	if median := quantile(requests.Latencies(), 0.5); !math.IsInf(median, 0) {
+		text += fmt.Sprintf(", median %.0f ms", median)
+	}
+	return text
 }
 
 // requestOf returns the witness's request for a group.
