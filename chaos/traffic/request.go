@@ -34,6 +34,8 @@ type Request struct {
 	Expected string
 	// Uncached asks the edge to ignore its cached responses and authorizer results.
 	Uncached bool
+	// IsSample is true if the request only looks whether a change has arrived, so that its denial is expected.
+	IsSample bool
 	// Sign, if set, signs each copy of the request just before it is sent.
 	Sign func(*http.Request) error
 }
@@ -60,6 +62,9 @@ func (r Request) RoundTrip(ctx context.Context, conn http.RoundTripper, line *hi
 	request.Header.Set(requestclass.Header, requestclass.Plain)
 	if r.Uncached {
 		request.Header.Set(requestclass.Header, requestclass.Uncached)
+	}
+	if r.IsSample {
+		request.Header.Add(requestclass.Header, requestclass.Sample)
 	}
 	if r.Sign != nil {
 		if err := r.Sign(request); err != nil {

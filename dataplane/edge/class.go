@@ -1,6 +1,8 @@
 package edge
 
 import (
+	"slices"
+
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/dataplane/usage"
 	"github.com/posternhq/postern/internal/requestclass"
@@ -25,6 +27,7 @@ func (e *Edge) acceptReportRequest(q *request, values []string) {
 		return
 	}
 	q.out.reporter = &reporter{edge: e, request: q, uncached: values[0] == requestclass.Uncached}
+	q.out.reporter.isSample = slices.Contains(values, requestclass.Sample)
 }
 
 // reporter adds a requestclass.Report to a response.
@@ -33,6 +36,7 @@ type reporter struct {
 	request *request
 	// uncached is true if the client wants the edge to ignore cached results.
 	uncached bool
+	isSample bool
 }
 
 // wantsUncached reports whether the client wants the edge to ignore cached results. The receiver may be nil.

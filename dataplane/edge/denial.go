@@ -39,6 +39,8 @@ type denial struct {
 	verdict verdict
 	// isProbe is set for a health check, and for a request that one of Postern's measurements has sent.
 	isProbe bool
+	// isSample is set for a probe whose denial tells users nothing. Only its ID finds the denial.
+	isSample bool
 
 	requestID, host, method, path string
 	// account is the account that owns the API.
@@ -87,6 +89,7 @@ func newDenial(id string, q *request, r *http.Request, v verdict) *denial {
 	}
 	agent := r.UserAgent()
 	d.isProbe = q.out.reporter != nil || requestfeed.IsHealthCheck(agent) || strings.HasPrefix(agent, requestfeed.LoadAgent)
+	d.isSample = q.out.reporter != nil && (q.out.reporter.isSample || q.expectsRefusal(r))
 	d.host = keep("host", r.Host, maxStoredHost)
 	d.method = keep("method", r.Method, maxStoredMethod)
 	d.path = keep("path", r.URL.EscapedPath(), maxStoredPath)
@@ -252,7 +255,7 @@ func (d *denialRing) latest(q *edgev1.DecisionQuery) []*denial {
 }
 
 func (d *denial) matchesQuery(q *edgev1.DecisionQuery) bool {
-	if d.isProbe && q.GetWithoutHealthChecks() {
+	if d.isSample || d.isProbe && q.GetWithoutHealthChecks() {
 		return false
 	}
 	at := d.time.UnixNano()

@@ -312,3 +312,13 @@ func TestProbesDoNotBuryDenials(t *testing.T) {
 		t.Errorf("got %d denials, want only the user's, and a probe that can still be explained", len(found))
 	}
 }
+
+func TestSamplesAreNotListed(t *testing.T) {
+	ring := newDenialRing(8)
+	ring.add(&denial{id: "call of the console", isProbe: true})
+	ring.add(&denial{id: "sample", isProbe: true, isSample: true})
+	found := ring.latest(&edgev1.DecisionQuery{Limit: 6})
+	if len(found) != 1 || found[0].isSample || ring.find("sample") == nil {
+		t.Errorf("got %d denials, want only the console's call, and a sample that can still be explained", len(found))
+	}
+}

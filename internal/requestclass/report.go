@@ -15,6 +15,8 @@ const (
 	Plain = "on"
 	// Uncached also asks the edge to ignore its cached results. The report shows whether the edge has done so.
 	Uncached = "uncached"
+	// Sample, as a further value, marks a request that only looks whether a change has arrived. Lists of denials omit it.
+	Sample = "sample"
 )
 
 // Reserves describes what a request has relied on that can run out or expire.

@@ -159,6 +159,7 @@ func (c *Staleness) measure(ctx context.Context, g *cli.Globals) (result stalene
 	if err != nil {
 		return result, verdict, err
 	}
+	api.Request.IsSample = true
 	if expected.Blocked && !api.Private {
 		return result, verdict, cli.Usagef("--expect blocked is for private APIs, but %s is public", api.ID)
 	}
