@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/diagnose/access"
 	"github.com/posternhq/postern/internal/aws/partition"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
@@ -23,8 +24,10 @@ type apiPage struct {
 	Methods  []method
 	// EndpointList and MethodList are the tables of VPC endpoints and of methods.
 	EndpointList, MethodList list
-	Stack                    *ref
-	Resources                []*apigatewayv1.Resource
+	// DomainList is the table of the custom domain names that lead to the API.
+	DomainList list
+	Stack      *ref
+	Resources  []*apigatewayv1.Resource
 	// Authorizers lists the authorizers that the user can choose for a method.
 	Authorizers []option
 	Stages      []*apigatewayv1.Stage
@@ -118,6 +121,11 @@ func (v *visit) api() error {
 	if page.Authorizers, err = v.authorizerOptions(id); err != nil {
 		return err
 	}
+	routes, err := v.domainRoutes()
+	if err != nil {
+		return err
+	}
+	page.DomainList = v.routeList(slices.DeleteFunc(routes, func(r access.Route) bool { return r.API != id }))
 	page.EndpointList = v.servingEndpoints(page.VPCs)
 	page.MethodList = v.methodList(page.Methods, page.Authorizers)
 	page.forms(here, v.functionSuggestions())
@@ -131,9 +139,10 @@ func (v *visit) api() error {
 		Subtitle: id,
 		Crumbs:   []ref{{Label: "APIs", URL: Prefix + "apis"}},
 		Actions:  page.actions(),
-		Live:     "rest-api resource authorizer model request-validator gateway-response stage deployment vpc-endpoint vpc subnet place",
-		Every:    every,
-		Data:     page,
+		Live: "rest-api resource authorizer model request-validator gateway-response stage deployment " +
+			"vpc-endpoint vpc subnet place domain-name",
+		Every: every,
+		Data:  page,
 	})
 }
 

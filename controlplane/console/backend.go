@@ -5,8 +5,10 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/aws/partition"
+	"github.com/posternhq/postern/internal/pattern"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 )
 
@@ -20,10 +22,15 @@ const transferModeField = "_transfer_mode"
 
 // withFunctionURI returns the values of a form, with the function in its functionField replaced by the
 // function's integration URI.
-func withFunctionURI(values url.Values, as user) url.Values {
+func withFunctionURI(values url.Values, as user) (url.Values, error) {
 	name := values.Get(functionField)
-	if values.Get(name) == "" {
-		return values
+	backend := strings.TrimSpace(values.Get(name))
+	if backend == "" {
+		return values, nil
+	}
+	if !strings.Contains(backend, "/") && !functionName().MatchString(stageVariable().ReplaceAllString(backend, "0")) {
+		return nil, apierr.BadRequest("%.200q is neither a function's name, such as orders, nor its ARN, such as %s",
+			backend, partition.ARN("lambda", as.Region, as.Account, "function:orders"))
 	}
 	values = maps.Clone(values)
 	operation := lambda.Invoke
@@ -31,8 +38,14 @@ func withFunctionURI(values url.Values, as user) url.Values {
 		operation = lambda.InvokeWithResponseStream
 	}
 	values.Set(name, integrationURI(values.Get(name), operation, as))
-	return values
+	return values, nil
 }
+
+var (
+	// functionName matches the name or the ARN of a function, with an optional qualifier.
+	functionName  = pattern.Lazy(`^(arn:[a-z-]+:lambda:[a-z0-9-]+:[0-9]+:function:)?[\w.-]+(:[\w$.-]+)?$`)
+	stageVariable = pattern.Lazy(`\$\{stageVariables\.[^}]+\}`)
+)
 
 // integrationURI returns the integration URI for a function's name or ARN. It returns a URL or an
 // integration URI unchanged.

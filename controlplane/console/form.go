@@ -137,7 +137,10 @@ func callsOf(values url.Values, as user) ([]call, error) {
 	if len(values["_operation"]) > maxCalls {
 		return nil, apierr.BadRequest("A form can make at most %d calls", maxCalls)
 	}
-	values = withFunctionURI(values, as)
+	values, err := withFunctionURI(values, as)
+	if err != nil {
+		return nil, err
+	}
 	var calls []call
 	for i, name := range values["_operation"] {
 		op, ok := operations()[name]

@@ -152,6 +152,11 @@ func (p *overviewPage) EdgesBehind() int {
 	return len(edges) - progress.Shows(edges, p.Cluster.Data.GetIndex())
 }
 
+// LacksLeader reports whether the status comes from a node without a leader, which cannot know what the edges serve.
+func (p *overviewPage) LacksLeader() bool {
+	return p.Cluster.Loaded() && p.Cluster.Data.GetPlacesUnknown()
+}
+
 // IsUnsettled reports whether changes are on their way to edges or DNS servers. `postern check` then gives no verdict.
 func (p *overviewPage) IsUnsettled() bool {
 	return p.EdgesBehind() > 0 || len(p.Propagating.Data.Rows) > 0 || p.Propagating.Data.Unreached != ""
