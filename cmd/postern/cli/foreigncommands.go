@@ -10,6 +10,7 @@ import (
 
 const (
 	startAdvice = "use `postern dev`, or `postern cluster up` for separate processes in the background"
+	clearAdvice = "use `postern fault clear ID`, or `postern fault clear` for all faults"
 	stopAdvice  = "stop `postern dev` with Ctrl-C or SIGTERM, and `postern cluster up` with `postern cluster down`"
 )
 
@@ -25,24 +26,32 @@ var foreignCommands = map[string]string{
 	"postern api deploy":   "use `postern api import FILE --stage NAME`, `postern api rollout`, or `aws apigateway create-deployment`",
 	"postern api create":   "use `postern api import FILE`, or `aws apigateway create-rest-api`",
 	"postern api delete":   "use `aws apigateway delete-rest-api`",
+	"postern fault remove": clearAdvice,
+	"postern fault delete": clearAdvice,
+	"postern fault rm":     clearAdvice,
 	"postern stack deploy": "use `aws cloudformation deploy`, CDK or SAM",
 }
 
 var unexpectedArgument = pattern.Lazy(`^unexpected argument ([a-z-]+)`)
 
 // explainForeignCommand adds advice to the parser's error about one of foreignCommands. parsed may be nil.
-func explainForeignCommand(err error, parsed *kong.Context) error {
+func (a *application) explainForeignCommand(err error, parsed *kong.Context) error {
 	match := unexpectedArgument().FindStringSubmatch(err.Error())
 	if match == nil || parsed == nil {
 		return err
 	}
 	parent := "postern"
 	if selected := parsed.Selected(); selected != nil {
+		// The parser has selected a default command, which the user has not typed.
+		if selected.Parent != nil && selected.Parent.DefaultCmd == selected {
+			selected = selected.Parent
+		}
 		parent = selected.FullPath()
 	}
 	advice, known := foreignCommands[parent+" "+match[1]]
 	if !known {
 		return err
 	}
+	a.command = parent
 	return fmt.Errorf("there is no command `%s %s`: %s", parent, match[1], advice)
 }

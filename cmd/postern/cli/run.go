@@ -78,7 +78,7 @@ func Run(ctx context.Context, commands any, args []string, stdout, stderr io.Wri
 		a.command = parsed.Selected().FullPath()
 	}
 	if err != nil {
-		err = explainPasted(explainForeignCommand(explainForeignFlag(err, parsed), parsed), args)
+		err = explainPasted(a.explainForeignCommand(explainForeignFlag(err, parsed), parsed), args)
 	} else {
 		err = cmp.Or(checkPasted(args, parsed.Selected()), checkEmptyValues(parsed), checkRepeatedFlags(parsed))
 	}
