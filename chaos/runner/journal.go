@@ -176,8 +176,13 @@ func (r *Run) KilledProcess() bool {
 	return r.disrupted && r.postern != nil && (r.postern.Operation == "kill" || r.postern.Fault.Effect == fault.Kill)
 }
 
-// PosternProvider returns the activity's provider if its type is "postern", and nil otherwise.
-func (r *Run) PosternProvider() *experiment.Postern { return r.postern }
+// PosternProvider returns the activity's provider if its type is "postern", and nil otherwise. The receiver may be nil.
+func (r *Run) PosternProvider() *experiment.Postern {
+	if r == nil {
+		return nil
+	}
+	return r.postern
+}
 
 // RanInBackground reports whether the activity ran concurrently with the later steps.
 func (r *Run) RanInBackground() bool { return r.background }

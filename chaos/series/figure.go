@@ -70,6 +70,8 @@ type Figure struct {
 	MayFallBeWorse bool `json:"fall_may_be_worse,omitempty"`
 	// IsAtClient is true if the figure comes from the results of the user's program.
 	IsAtClient bool `json:"at_client,omitempty"`
+	// group says whose requests the figure describes, unless it comes from a probe.
+	group string
 }
 
 // isHigherWorse reports whether the figure has a better direction. A rate rises with retries, but also with speed.
@@ -89,6 +91,8 @@ type Reading struct {
 	IsLowerBound bool    `json:"lower_bound,omitempty"`
 	// Spread is nil if Value is the only reading, or the only one that matters.
 	Spread *measure.Spread `json:"spread,omitempty"`
+	// isUnfinished is true if the run has not seen the value's end. A lower bound can also be a value that a longer fault would raise.
+	isUnfinished bool
 }
 
 func (r Reading) spread() measure.Spread { return *cmp.Or(r.Spread, new(measure.SpreadOf(r.Value))) }
@@ -117,7 +121,7 @@ func milliseconds[D ~int64](d D) float64 { return calls.Milliseconds(time.Durati
 type readingList []Reading
 
 func (l *readingList) add(f Figure, value float64, isLowerBound bool) {
-	l.merge(Reading{Figure: f, Value: value, IsLowerBound: isLowerBound})
+	l.merge(Reading{Figure: f, Value: value, IsLowerBound: isLowerBound, isUnfinished: isLowerBound})
 }
 
 // merge adds a reading. If several faults or steps have a reading of the same figure, the worst one counts.
@@ -138,6 +142,7 @@ func (l *readingList) merge(r Reading) {
 	}
 	r.Value = worst
 	r.IsLowerBound = r.IsLowerBound || earlier.IsLowerBound
+	r.isUnfinished = r.isUnfinished || earlier.isUnfinished
 	r.MayFallBeWorse = earlier.MayFallBeWorse || r.Unit == Unknown && spread.Dips()
 	if r.Unit == Unknown || r.mayFallBeWorse() {
 		r.Spread = &spread
@@ -175,8 +180,11 @@ func readingsOf(probes []verdict.Probe, summary measure.Summary) []Reading {
 	var l readingList
 	hasMissed := len(summary.MissedSteps()) > 0
 	for _, probe := range probes {
-		if probe.Value != nil && !hasMissed {
-			l.merge(Reading{Figure: figureOf(probe), Value: *probe.Value, IsLowerBound: probe.Run.IsLowerBound(), Spread: probe.Spread})
+		// A threshold has no Run, and only repeats a figure.
+		if probe.Run != nil && probe.Value != nil && !hasMissed {
+			r := Reading{Figure: figureOf(probe), Value: *probe.Value, IsLowerBound: probe.Run.IsLowerBound(), Spread: probe.Spread}
+			r.isUnfinished = r.IsLowerBound
+			l.merge(r)
 		}
 	}
 	for _, effect := range summary.Effects {
@@ -207,6 +215,7 @@ func (l *readingList) addRecovery(effect measure.Effect, service measure.Service
 	}
 	f := Figure{Name: service.Group + " recovery", Unit: Milliseconds, Resolution: max(milliseconds(r.Resolution), slowestResolution)}
 	f.IsAtClient = service.IsAtClient
+	f.group = service.Group
 	isLowerBound := r.State == measure.NotRecovered
 	if r.State == measure.Recovered && effect.To != nil {
 		switch sinceEnd := time.Duration(effect.From + r.Time - *effect.To); {
@@ -217,13 +226,13 @@ func (l *readingList) addRecovery(effect measure.Effect, service measure.Service
 			isLowerBound = true
 		}
 	}
-	l.add(f, milliseconds(r.Time), isLowerBound)
+	l.merge(Reading{Figure: f, Value: milliseconds(r.Time), IsLowerBound: isLowerBound, isUnfinished: r.State == measure.NotRecovered})
 }
 
 func (l *readingList) addPeriod(service measure.ServiceEffect, period experiment.Period, prominence Prominence) {
 	figure := func(name string, unit Unit, p Prominence, resolution float64) Figure {
 		name = service.Group + " " + name + " " + string(period)
-		return Figure{Name: name, Unit: unit, Prominence: p, Resolution: resolution, IsAtClient: service.IsAtClient}
+		return Figure{Name: name, Unit: unit, Prominence: p, Resolution: resolution, IsAtClient: service.IsAtClient, group: service.Group}
 	}
 	latency := func(name string, p Prominence, resolution float64) Figure {
 		f := figure(name, Milliseconds, p, resolution)
@@ -259,18 +268,38 @@ func (l *readingList) addPeriod(service measure.ServiceEffect, period experiment
 	}
 }
 
+// figuresOf returns the names and units of the figures that the runs of an experiment can have.
+func figuresOf(e *experiment.Experiment) (figures []Figure) {
+	add := func(unit Unit, names ...string) {
+		for _, name := range names {
+			figures = append(figures, Figure{Name: name, Unit: unit})
+		}
+	}
+	for _, a := range e.Activities() {
+		switch p := a.Provider.Postern; {
+		case p != nil && p.IsErrorRate():
+			add(Percent, a.Name)
+		case p != nil && p.IsMeasurement():
+			add(Milliseconds, a.Name)
+		case a.MayMeasure():
+			add(Unknown, a.Name)
+		}
+	}
+	for _, s := range measure.Services {
+		add(Milliseconds, s.Group+" recovery")
+		add(Percent, s.Group+" errors during", s.Group+" errors after")
+		add(Milliseconds, s.Group+" p50 during", s.Group+" p50 after", s.Group+" max during")
+	}
+	add(Milliseconds, "edges staleness during", "dns staleness during")
+	add(PerSecond, "own rate during", "own rate after")
+	add(Milliseconds, writesStopped, revokedAccess)
+	return figures
+}
+
 // FigureNames returns the names of the figures that the runs of an experiment can have.
 func FigureNames(e *experiment.Experiment) (names []string) {
-	for _, a := range e.Activities() {
-		if p := a.Provider.Postern; p != nil && p.IsMeasurement() || a.MayMeasure() {
-			names = append(names, a.Name)
-		}
+	for _, f := range figuresOf(e) {
+		names = append(names, f.Name)
 	}
-	for _, service := range measure.Services {
-		for _, name := range []string{"recovery", "errors during", "errors after", "p50 during", "p50 after", "max during"} {
-			names = append(names, service.Group+" "+name)
-		}
-	}
-	return append(names, "edges staleness during", "dns staleness during", "own rate during", "own rate after",
-		writesStopped, revokedAccess)
+	return names
 }

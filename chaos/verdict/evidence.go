@@ -38,6 +38,8 @@ func evidenceOf(e *experiment.Experiment, j *runner.Journal, findings []Finding,
 			result.Exclude("%s.", f)
 		case f.Kind == "hypothesis":
 			addEvidence(result.Require("The hypothesis %q holds", f.Name).Routine(), f)
+		case f.Kind == thresholdKind:
+			addEvidence(result.Require("The threshold %q is met", f.Name).Routine(), f)
 		case f.Kind == "guarantee":
 			if guarantees == nil {
 				guarantees = result.Require("The guarantees that the faults exercise hold").Routine()
@@ -72,7 +74,7 @@ func evidenceOf(e *experiment.Experiment, j *runner.Journal, findings []Finding,
 		result.Exclude("%s", limit)
 	}
 	if cfg.Program != nil {
-		cfg.Program.addEvidence(&result, e, j, cfg.Traffic)
+		cfg.Program.addEvidence(&result, e, j, cfg)
 	} else if e.Client == nil {
 		noteTrafficCoverageLimits(&result, e, j, cfg.Traffic)
 		addTrafficDoubts(&result, j, cfg.Traffic)

@@ -55,7 +55,8 @@ func (p *Program) judge(e *experiment.Experiment, j *runner.Journal) (judged tra
 }
 
 // addEvidence says where the edges contradict the program's results. A question makes no claim that could be doubted.
-func (p *Program) addEvidence(result *evidence.Result, e *experiment.Experiment, j *runner.Journal, reported *usertraffic.Coverage) {
+func (p *Program) addEvidence(result *evidence.Result, e *experiment.Experiment, j *runner.Journal, cfg Config) {
+	reported := cfg.Traffic
 	isOfAWSCalls := func(f faultStep) bool {
 		provider := f.step.PosternProvider()
 		return provider != nil && provider.Fault.Kind == fault.Calls
@@ -77,9 +78,11 @@ func (p *Program) addEvidence(result *evidence.Result, e *experiment.Experiment,
 			result.AddDoubt("failed-requests", text, p.Unreported)
 		}
 	}
-	if e.IsQuestion || len(j.Run) == 0 {
+	if e.IsQuestion && len(cfg.Thresholds) == 0 || len(j.Run) == 0 {
 		return
 	}
-	addFailureDoubt(result, j, reported)
+	if !judgesOwnFailures(cfg.Thresholds) {
+		addFailureDoubt(result, j, reported)
+	}
 	addCacheDoubts(result, faultsOf(j), p.AtEdges.Caches, judgedPeriod(j).To)
 }

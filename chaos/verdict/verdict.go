@@ -74,7 +74,7 @@ func (r Result) Word() string {
 
 // Finding is the result for one part of a run, such as the hypothesis or a guarantee.
 type Finding struct {
-	// Kind is hypothesis, guarantee, step, program, safeguard, traffic or run.
+	// Kind is hypothesis, threshold, guarantee, step, program, safeguard, traffic or run.
 	Kind   string `json:"kind"`
 	Name   string `json:"name"`
 	Result Result `json:"result"`
@@ -148,6 +148,9 @@ type Config struct {
 	Program *Program
 	// AddEvidence, if set, adds the doubts, the scope and the limits that only the caller knows.
 	AddEvidence func(*evidence.Result)
+	// JudgeThresholds is set if the user has limited figures. The caller stores its result in Thresholds.
+	JudgeThresholds ThresholdJudge
+	Thresholds      []Threshold
 	// Accept names the doubts that do not make the run inconclusive.
 	Accept []string
 }
@@ -235,14 +238,18 @@ func ComputeOutcome(e *experiment.Experiment, j *runner.Journal, guarantees []ch
 		all = discountUnhealthyRun(j, all, guarantees, e.Title, cfg.EarlyTrouble)
 	}
 	if complete && !cfg.IsControl && !slices.ContainsFunc(all, Finding.PreventsPass) {
-		all = markUntestedRun(e, j, all, cfg.IsAnswered)
+		all = markUntestedRun(e, j, all, cfg.IsAnswered || len(cfg.Thresholds) > 0)
 	}
+	all = withThresholds(all, cfg.Thresholds)
 	addStaleEdgesAsCause(all, cfg.StaleEdges)
 	result := evidenceOf(e, j, all, traffic, cfg)
 	result.Accept(cfg.Accept)
 	out := summarizeFindings(all, result)
 	out.addProbes(j, guarantees, traffic, cfg)
-	out.IsAnswer = cfg.IsAnswered && out.ExitCode == 0
+	for _, t := range cfg.Thresholds {
+		out.Probes = append(out.Probes, t.Probe)
+	}
+	out.IsAnswer = cfg.IsAnswered && out.ExitCode == 0 && len(cfg.Thresholds) == 0
 	out.Warnings = cfg.Warnings
 	out.Cluster = cfg.Cluster
 	if cfg.Running {
@@ -447,6 +454,9 @@ func (f Finding) String() string {
 			verb = "did not hold"
 		}
 		text = fmt.Sprintf("The %s %q %s", f.Kind, f.Name, verb)
+	case thresholdKind:
+		verb := map[Result]string{Held: "was met", Deviated: "was missed", NotChecked: "could not be judged"}[f.Result]
+		text = fmt.Sprintf("The threshold %q %s", f.Name, verb)
 	case "traffic":
 		text = fmt.Sprintf("The probe %q may have missed errors or delays of your requests", f.Name)
 	case "hypothesis":

@@ -11,6 +11,7 @@ import (
 
 	"github.com/posternhq/postern/chaos"
 	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/series"
 	"github.com/posternhq/postern/chaos/sim"
 	"github.com/posternhq/postern/cmd/postern/cli"
 )
@@ -67,6 +68,9 @@ func (c *runCmd) prepare(g *cli.Globals) (*preparedRun, error) {
 	if err == nil && len(c.Command) > 0 {
 		err = p.addProgram()
 	}
+	if err == nil {
+		err = p.parseThresholds()
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -113,6 +117,20 @@ func (p *preparedRun) addProgram() (err error) {
 	return nil
 }
 
+func (p *preparedRun) parseThresholds() error {
+	for _, text := range p.Threshold {
+		t, err := series.ParseThreshold(text, p.experiment)
+		if err == nil && p.experiment.TestsApplication() {
+			err = errors.New("an experiment of a sweep has no figures; change the tolerance of its probe recovery")
+		}
+		if err != nil {
+			return cli.Usagef("--threshold %q: %w", text, err)
+		}
+		p.thresholds = append(p.thresholds, t)
+	}
+	return nil
+}
+
 // repeatingFlags returns the flags that change how the experiment is read and judged.
 func (c *runCmd) repeatingFlags() flags {
 	again := strings.Fields(c.given())
@@ -121,6 +139,9 @@ func (c *runCmd) repeatingFlags() flags {
 	}
 	if len(c.Accept) > 0 {
 		again = append(again, "--accept", strings.Join(c.Accept, ","))
+	}
+	for _, text := range c.Threshold {
+		again = append(again, "--threshold", text)
 	}
 	for _, setting := range slices.Sorted(maps.Keys(c.Variables)) {
 		again = append(again, "--var", setting+"="+c.Variables[setting])

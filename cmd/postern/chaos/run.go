@@ -16,6 +16,7 @@ import (
 
 	"github.com/posternhq/postern/chaos"
 	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/series"
 	"github.com/posternhq/postern/chaos/userprogram"
 	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/cmd/postern/cli"
@@ -42,6 +43,8 @@ type onCluster struct {
 	drawn bool
 	// isControl is true for the runs of a series whose faults have no strength.
 	isControl bool
+	// thresholds holds the parsed values of --threshold.
+	thresholds []series.Threshold
 	// actual describes the cluster of real processes, once the method cluster has returned.
 	actual experiment.Cluster
 }
@@ -59,7 +62,7 @@ func (c *onCluster) Validate() error {
 
 // verdictConfig returns the flags that decide how any kind of run is judged.
 func (c *onCluster) verdictConfig() verdict.Config {
-	return verdict.Config{Drawn: c.drawn, IsControl: c.isControl, Accept: c.Accept}
+	return verdict.Config{Drawn: c.drawn, IsControl: c.isControl, Accept: c.Accept, JudgeThresholds: series.JudgeOf(c.thresholds)}
 }
 
 // usualRate is the default of --rate for a cluster of real processes.
@@ -123,6 +126,7 @@ type runCmd struct {
 	Command   []string          `arg:"" optional:"" help:"Your own client and its arguments, after --. {{url}} stands for a private API, and $${NAME} for a variable."`
 	Fault     []string          `sep:"none" help:"Inject this fault instead of running a file. Further faults begin 3 s apart, and all end together." placeholder:"FAULT"`
 	For       time.Duration     `default:"5s" help:"How long the last --fault lasts." placeholder:"DURATION"`
+	Threshold []string          `sep:"none" help:"Exit with 1 unless a figure stays within a limit, as in 'own errors during < 1%' or 'writes recovery <= 3s', and with 2 if it was not measured. The names are those of --figure." placeholder:"'FIGURE < LIMIT'"`
 	Variables map[string]string `name:"var" help:"Value of a setting of the experiment. NAME:TYPE=VALUE sets its type: int, float, bool or json." placeholder:"NAME=VALUE"`
 }
 
@@ -136,6 +140,7 @@ Examples:
   postern chaos run leader-killed
   postern chaos run shop.yaml
   postern chaos run --fault 'process edges kill' -- curl -fsS -m 1 '{{url}}'
+  postern chaos run --fault 'api all status 503 30%' --threshold 'own errors during < 1%' -- ./client '{{url}}'
   postern chaos run --fault 'dns all servfail' --persistent -- python3 -u client.py '{{url}}'
   postern chaos run --fault 'process edge1 pause' --vary retries=0,1,3 -- curl -fsS -m 1 --retry '${retries}' '{{url}}'
   postern chaos run --fault 'disk leader slow ${d}' --vary d=10ms,100ms,1s
@@ -146,12 +151,12 @@ Examples:
 
 Exit codes:
   0  The run observed everything that it lists as required.
-  1  The hypothesis or a guarantee was violated, or a process exited unexpectedly.
+  1  The hypothesis, a threshold or a guarantee was violated, or a process exited unexpectedly.
   2  Evidence is missing, --accept does not name a doubt, or an error occurred.
 
 Each run of your program is one request, and exit code 0 is a success. Runs can overlap. The program gets the AWS variables of
-the cluster. With --dir and --from, it can call your own API. Its failed requests change the exit code only through a probe
-or --max-worse. An experiment that postern chaos sweep has saved runs on the cluster of --api or --dir.
+the cluster. With --dir and --from, it can call your own API. Its failed requests change the exit code only through a probe,
+--threshold or --max-worse. An experiment that postern chaos sweep has saved runs on the cluster of --api or --dir.
 
 An experiment that cuts the leader off for 20 seconds:
 

@@ -40,6 +40,9 @@ func (c *runCmd) runSeries(ctx context.Context, g *cli.Globals) error {
 	if names := series.FigureNames(first.experiment); c.Figure != "" && !slices.Contains(names, c.Figure) {
 		return cli.Usagef("--figure %q: must be one of: %s", c.Figure, strings.Join(names, ", "))
 	}
+	if c.Figure == "" && c.MaxWorse == nil && len(first.thresholds) > 0 {
+		c.Figure = first.thresholds[0].Figure
+	}
 	baseline, err := c.loadBaseline(s)
 	if err != nil {
 		return cli.Usagef("--baseline: %w", err)

@@ -1,0 +1,65 @@
+package series
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/measure"
+	"github.com/posternhq/postern/chaos/verdict"
+)
+
+func TestMistypedThresholds(t *testing.T) {
+	for text, want := range map[string]string{
+		"own errors during":         "must be a figure, < or >, and a limit",
+		"own errors during = 1%":    "must be a figure, < or >, and a limit",
+		"own error during < 1%":     "must be one of: own recovery, own errors during",
+		"own errors during < 1":     "must be a percentage",
+		"own errors during < 1s":    "must be a percentage",
+		"own errors during < 101%":  "must be a percentage",
+		"own errors during < NaN%":  "must be a percentage",
+		"own errors during < 0%":    "use <=",
+		"writes recovery < 3":       "must be a time",
+		"writes recovery < -3s":     "must be a time",
+		"own rate during > 10":      "must be a rate",
+		"1% < own errors during":    "must be one of",
+		"own p50 during < 1s < 2s":  "must be one of",
+		"own errors during < 1% or": "must be a percentage",
+	} {
+		if _, err := ParseThreshold(text, &experiment.Experiment{}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want an error with %q", text, err, want)
+		}
+	}
+}
+
+func TestThresholdResults(t *testing.T) {
+	readings := []Reading{
+		{Figure: Figure{Name: "own errors during", Unit: Percent}, Value: 5},
+		{Figure: Figure{Name: "own errors after", Unit: Percent}},
+		{Figure: Figure{Name: "own recovery", Unit: Milliseconds}, Value: 3000, IsLowerBound: true, isUnfinished: true},
+		// This recovery has come with the end of the fault.
+		{Figure: Figure{Name: "writes recovery", Unit: Milliseconds}, Value: 3000, IsLowerBound: true},
+		{Figure: Figure{Name: "own rate during", Unit: PerSecond}, Value: 20, Spread: &measure.Spread{Lowest: 8, Highest: 20}},
+	}
+	for text, want := range map[string]verdict.Result{
+		"own errors during < 5.1%": verdict.Held,
+		"own errors during<=5 %":   verdict.Held,
+		"own errors during < 5%":   verdict.Deviated,
+		"own errors during > 1%":   verdict.Held,
+		"own errors after <= 0":    verdict.Held,
+		"own recovery < 2s":        verdict.Deviated,
+		"own recovery < 4s":        verdict.NotChecked,
+		"own recovery > 2s":        verdict.Held,
+		"own recovery > 4s":        verdict.NotChecked,
+		"writes recovery < 4s":     verdict.Held,
+		"writes recovery < 2500ms": verdict.Deviated,
+		"own rate during >= 8/s":   verdict.Held,
+		"own rate during > 10/s":   verdict.Deviated,
+		"dns errors during < 1%":   verdict.NotChecked,
+	} {
+		threshold, err := ParseThreshold(text, &experiment.Experiment{})
+		if got := threshold.judge(readings); err != nil || got.Result != want {
+			t.Errorf("%q: got %s (%s) and the error %v, want %s", text, got.Result, got.Observed, err, want)
+		}
+	}
+}

@@ -1,0 +1,35 @@
+package verdict
+
+import (
+	"testing"
+	"time"
+
+	"github.com/posternhq/postern/chaos/usertraffic"
+)
+
+func TestThresholds(t *testing.T) {
+	limited := func(results ...Result) (cfg Config) {
+		for _, result := range results {
+			cfg.Thresholds = append(cfg.Thresholds, Threshold{Probe: Probe{Name: "x < 1%", Result: result, Observed: "it was 5%"}})
+		}
+		return cfg
+	}
+	besideAFailure := func(judgesOwnFailures bool) Config {
+		cfg := limited(Held)
+		cfg.Thresholds[0].JudgesOwnFailures = judgesOwnFailures
+		cfg.Traffic = &usertraffic.Coverage{Requests: 10, Errors: 1, Failures: []time.Time{second(2)}}
+		cfg.Program = &Program{AtEdges: cfg.Traffic}
+		return cfg
+	}
+	const question = "extensions: [{name: postern, question: true, client: {command: [curl]}}]"
+	method := steps{timed}
+	checkStories(t, map[string]story{
+		"a met threshold":         {method: method, cfg: limited(Held), says: `"x < 1%" was met`, omits: "not judged"},
+		"a missed threshold":      {method: method, cfg: limited(Held, Deviated), code: 1, says: "was missed: it was 5%"},
+		"an unmeasured figure":    {method: method, cfg: limited(Held, NotChecked), code: 2, says: "could not be judged"},
+		"a fault without hits":    {method: method, missed: true, cfg: limited(Held), code: 2, says: "hit nothing"},
+		"a dry fault":             {method: steps{timed.dry()}, cfg: limited(Held), code: 2, says: "all dry"},
+		"failures that it judges": {more: question, method: method, cfg: besideAFailure(true), says: "was met"},
+		"failures that it misses": {more: question, method: method, cfg: besideAFailure(false), code: 2, says: "--accept failed-requests"},
+	})
+}
