@@ -40,10 +40,12 @@ func TestCoverage(t *testing.T) {
 		"an idle guarantee": {
 			method: steps{lasting, front}, guarantees: oneIdle, says: "these guarantees: 2", omits: "1 guarantee",
 		},
-		"only a program":               {more: daemon, method: steps{lasting}, says: survives + onlyExit + " | did not exit with an error"},
-		"a program and a script":       {more: daemon, method: steps{deploy}, says: "actions run, and none of your programs"},
-		"a program and a value":        {more: daemon, method: steps{fetch, lasting}, says: "it passed on" + onlyExit, omits: "secret"},
-		"a program and a judged value": {more: daemon, method: steps{fetch.tolerating("0"), lasting}, code: 2},
+		"only a program":         {more: daemon, method: steps{lasting}, says: survives + onlyExit + " | did not exit with an error"},
+		"a program and a script": {more: daemon, method: steps{deploy}, says: "actions run, and none of your programs"},
+		"a program and a value":  {more: daemon, method: steps{fetch, lasting}, says: "it passed on" + onlyExit, omits: "secret"},
+		"a program and a judged value": {
+			more: daemon, method: steps{fetch.tolerating("0"), lasting}, code: 2, says: "ran before them",
+		},
 		"a program and an early probe": {
 			more: daemon, method: steps{front, lasting}, code: 2, says: "ran before the step | move the probe",
 		},
@@ -56,7 +58,9 @@ func TestCoverage(t *testing.T) {
 		},
 		"a program and an unjudged failure": {more: daemon, method: steps{lasting, smoke}, code: 2, says: exit22},
 		"an unjudged failure":               {hypothesis: steps{front}, method: steps{lasting, smoke}, code: 2, says: exit22},
-		"the same, with a rollback":         {hypothesis: steps{front}, method: steps{smoke}, rollbacks: steps{deploy}, code: 2},
+		"an unjudged failure and a rollback": {
+			hypothesis: steps{front}, method: steps{smoke}, rollbacks: steps{deploy}, code: 2, says: "has no tolerance",
+		},
 		"an unjudged status": {
 			hypothesis: steps{front}, method: steps{lasting, get("a", 404, "")}, code: 2, says: "its result: status 404.",
 		},

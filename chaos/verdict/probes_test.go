@@ -83,19 +83,27 @@ func TestCausesOfDeviations(t *testing.T) {
 	busy := Config{EarlyTrouble: "writes failed"}
 	violated := []check.Verdict{{Guarantee: 2, Result: check.Violated}, {Guarantee: 3, Result: check.Violated}}
 	checkStories(t, map[string]story{
-		"a stale edge denies a probe":   {method: steps{timed, denied}, cfg: stale, code: 1, says: cause},
-		"errors of another edge":        {method: misses("errors: edge2"), cfg: stale, code: 1, omits: cause},
-		"a denial before the fault":     {hypothesis: steps{denied}, method: steps{timed}, cfg: stale, code: 2, omits: cause},
-		"a busy machine and a pass":     {method: steps{timed, rate}, cfg: busy, code: 2, says: "writes failed before any fault"},
-		"a busy machine and a figure":   {method: misses("errors: nodes"), cfg: busy, code: 2},
+		"a stale edge denies a probe": {method: steps{timed, denied}, cfg: stale, code: 1, says: cause},
+		"errors of another edge":      {method: misses("errors: edge2"), cfg: stale, code: 1, omits: cause},
+		"a denial before the fault": {
+			hypothesis: steps{denied}, method: steps{timed}, cfg: stale, code: 2, says: "before the first step", omits: cause,
+		},
+		"a busy machine and a pass": {method: steps{timed, rate}, cfg: busy, code: 2, says: "writes failed before any fault"},
+		"a busy machine and a figure": {
+			method: misses("errors: nodes"), cfg: busy, code: 2, says: "cannot be trusted",
+		},
 		"a busy machine and a denial":   {method: steps{timed, denied}, cfg: busy, code: 1},
 		"a busy machine without faults": {method: misses("errors: nodes")[1:], cfg: busy, code: 1},
-		"a violation that is withdrawn": {method: steps{timed, gauge("g", "guarantee: 3")}, cfg: busy, code: 2},
+		"a violation that is withdrawn": {
+			method: steps{timed, gauge("g", "guarantee: 3")}, cfg: busy, code: 2, says: "cannot be trusted",
+		},
 		"a violation at the end": {
 			hypothesis: fresh, method: steps{timed}, guarantees: violated, cfg: busy, code: 1, says: "(Deviated)",
 		},
-		"guarantees are judged last":    {hypothesis: fresh, method: fresh, cfg: Config{Running: true}, omits: "not exercised"},
-		"fail_fast without a deviation": {method: steps{cut, front}, more: "runtime: {hypothesis: {fail_fast: true}}", code: 2},
+		"guarantees are judged last": {hypothesis: fresh, method: fresh, cfg: Config{Running: true}, omits: "not exercised"},
+		"fail_fast without a deviation": {
+			method: steps{cut, front}, more: "runtime: {hypothesis: {fail_fast: true}}", code: 2, says: "at least a second",
+		},
 		"fail_fast cuts faults short": {
 			method: steps{cut, denied}, more: "runtime: {hypothesis: {fail_fast: true}}", code: 1, omits: "tested nothing",
 		},
@@ -107,7 +115,11 @@ func TestCausesOfDeviations(t *testing.T) {
 func TestSimulatedTimes(t *testing.T) {
 	simulated := func(fault step, fields, tolerance string, code int) story {
 		method := steps{fault, front, gauge("a", fields).tolerating(tolerance)}
-		return story{method: method, latency: 100 * time.Millisecond, cfg: Config{Simulated: true}, code: code}
+		s := story{method: method, latency: 100 * time.Millisecond, cfg: Config{Simulated: true}, code: code}
+		if code == 2 {
+			s.says = "--accept simulated-time"
+		}
+		return s
 	}
 	narrow := inject("narrow", "fault: links edge1 nodes rate 16KB").pausing(1, 4)
 	near := simulated(lasting, "latency: writes p50", "[0, 140]", 0)
@@ -115,15 +127,15 @@ func TestSimulatedTimes(t *testing.T) {
 	deviated := simulated(lasting, "latency: writes p50", "[0, 50]", 1)
 	deviated.omits = "doubt"
 	checkStories(t, map[string]story{
-		"writes need a disk":  simulated(lasting, "latency: writes p50", "[0, 110]", 2),
-		"edges do not":        simulated(lasting, "latency: edges p50", "[0, 110]", 0),
-		"nor does one edge":   simulated(lasting, "latency: edge1 p50", "[0, 110]", 0),
-		"nor does DNS":        simulated(lasting, "latency: dns p50", "[0, 110]", 0),
-		"a cut link":          simulated(cut.pausing(1, 4), "latency: writes p50", "[0, 900]", 0),
-		"a narrow link":       simulated(narrow, "latency: writes p50", "[0, 900]", 2),
-		"errors are no times": simulated(narrow, "errors: writes", "[0, 1]", 0),
-		"nothing to recover":  simulated(narrow, "recovery: own", "[0, 900]", 0),
-		"a near miss":         near,
-		"a deviation":         deviated,
+		"writes need a disk":     simulated(lasting, "latency: writes p50", "[0, 110]", 2),
+		"edges need no disk":     simulated(lasting, "latency: edges p50", "[0, 110]", 0),
+		"one edge needs no disk": simulated(lasting, "latency: edge1 p50", "[0, 110]", 0),
+		"DNS needs no disk":      simulated(lasting, "latency: dns p50", "[0, 110]", 0),
+		"a cut link":             simulated(cut.pausing(1, 4), "latency: writes p50", "[0, 900]", 0),
+		"a narrow link":          simulated(narrow, "latency: writes p50", "[0, 900]", 2),
+		"errors are no times":    simulated(narrow, "errors: writes", "[0, 1]", 0),
+		"nothing to recover":     simulated(narrow, "recovery: own", "[0, 900]", 0),
+		"a near miss":            near,
+		"a deviation":            deviated,
 	})
 }

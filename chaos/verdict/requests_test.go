@@ -33,25 +33,44 @@ func TestFailedRequestsNeedTolerance(t *testing.T) {
 		"no probe": {
 			method: steps{timed, front}, cfg: failedAt(2), code: 2, says: "(Inconclusive) | --accept | No `errors` or `latency`",
 		},
-		"during the fault":       {method: during, cfg: failedAt(2), omits: "No `errors`"},
-		"before that period":     {method: append(steps{rate}, during...), cfg: failedAt(0.5), code: 2},
-		"after that period":      {method: during, cfg: failedAt(4.5), code: 2},
+		"during the fault": {method: during, cfg: failedAt(2), omits: "No `errors`"},
+		"a failure before the judged period": {
+			method: append(steps{rate}, during...), cfg: failedAt(0.5), code: 2, says: "--accept failed-requests",
+		},
+		"a failure after the judged period": {
+			method: during, cfg: failedAt(4.5), code: 2, says: "--accept failed-requests",
+		},
 		"during the named fault": {method: ofFirst, cfg: failedAt(2)},
-		"during another fault":   {method: ofFirst, cfg: failedAt(7), code: 2},
-		"a limit for before":     {method: tolerant("errors: own, period: before"), cfg: failedAt(2), code: 2},
+		"during another fault": {
+			method: ofFirst, cfg: failedAt(7), code: 2, says: "--accept failed-requests",
+		},
+		"a limit for before": {
+			method: tolerant("errors: own, period: before"), cfg: failedAt(2), code: 2, says: "--accept failed-requests",
+		},
 		"a limit for afterwards": {method: tolerant("errors: own, period: after"), cfg: failedAt(2)},
-		"a limit for one edge":   {method: tolerant("errors: edge1"), cfg: failedAt(2), code: 2},
-		"a limit for the nodes":  {method: steps{timed, rate}, cfg: failedAt(5), code: 2},
+		"a limit for one edge": {
+			method: tolerant("errors: edge1"), cfg: failedAt(2), code: 2, says: "--accept failed-requests",
+		},
+		"a limit for the nodes": {
+			method: steps{timed, rate}, cfg: failedAt(5), code: 2, says: "--accept failed-requests",
+		},
 		"a limit for the latency": {
 			method: tolerant("latency: own p50, period: during"), cfg: failedAt(2), code: 2, says: "a fast error passes",
 		},
-		"a script may expect it":  {method: steps{timed, script}, cfg: failedAt(5)},
-		"a success does not":      {method: steps{timed, front}, cfg: failedAt(5), code: 2},
-		"nor does a client":       {method: steps{timed, script.background()}, cfg: failedAt(5), code: 2},
-		"nor does a plain action": {method: steps{timed, deploy, front}, cfg: failedAt(5), code: 2},
-		"during the rollbacks":    {method: steps{timed, front}, rollbacks: steps{deploy}, cfg: failedAt(6)},
+		"a script may expect a failure": {method: steps{timed, script}, cfg: failedAt(5)},
+		"a successful probe expects no failure": {
+			method: steps{timed, front}, cfg: failedAt(5), code: 2, says: "--accept failed-requests",
+		},
+		"a client in the background expects no failure": {
+			method: steps{timed, script.background()}, cfg: failedAt(5), code: 2, says: "--accept failed-requests",
+		},
+		"a plain action expects no failure": {
+			method: steps{timed, deploy, front}, cfg: failedAt(5), code: 2, says: "--accept failed-requests",
+		},
+		"during the rollbacks": {method: steps{timed, front}, rollbacks: steps{deploy}, cfg: failedAt(6)},
 		"during a script in the background": {
-			method: steps{deploy.background(), front.pausing(5, 0)}, spans: ran("deploy", 0, 8), cfg: failedAt(2), code: 2,
+			method: steps{deploy.background(), front.pausing(5, 0)}, spans: ran("deploy", 0, 8), cfg: failedAt(2),
+			code: 2, says: "--accept failed-requests",
 		},
 		"an empty method": {hypothesis: steps{front}, cfg: seeing(1, coverage{Redirects: 1}), says: "scope: Redirects count as successes"},
 	})
@@ -75,16 +94,18 @@ func TestRequestsThatEdgesCannotSee(t *testing.T) {
 		"a gap at this edge": {
 			method: ofEdge, cfg: seeing(12, gap("edge2", 1, 3)), code: 2, says: "a is not checked: not measured, because",
 		},
-		"a gap at all edges": {method: ofEdge, cfg: seeing(12, gap("", 1, 3)), code: 2, says: "missing: The `errors`", omits: "a = "},
-		"a gap at another":   {method: ofEdge, cfg: seeing(12, gap("edge1", 1, 3)), says: "a = 0"},
+		"a gap at all edges":    {method: ofEdge, cfg: seeing(12, gap("", 1, 3)), code: 2, says: "missing: The `errors`", omits: "a = "},
+		"a gap at another edge": {method: ofEdge, cfg: seeing(12, gap("edge1", 1, 3)), says: "a = 0"},
 		"a probe of the first fault": {
 			method: steps{timed, gauge("a", "errors: own, period: during timed").tolerating("[0, 5]"), lasting},
 			cfg:    seeing(12, coverage{}),
 		},
-		"a gap afterwards":        {method: ofEdge, cfg: seeing(12, gap("", 6, 7))},
-		"a gap without clients":   {method: ofEdge, cfg: Config{Traffic: new(gap("", 1, 3))}, says: "a = 0"},
-		"a probe in the gap":      {method: steps{lasting, front, rate}, cfg: seeing(12, gap("", 1, 6)), says: "rate = 0"},
-		"a script before it":      {method: steps{script, timed, front}, cfg: seeing(12, gap("", 1, 3)), code: 2},
+		"a gap afterwards":      {method: ofEdge, cfg: seeing(12, gap("", 6, 7))},
+		"a gap without clients": {method: ofEdge, cfg: Config{Traffic: new(gap("", 1, 3))}, says: "a = 0"},
+		"a probe in the gap":    {method: steps{lasting, front, rate}, cfg: seeing(12, gap("", 1, 6)), says: "rate = 0"},
+		"a script before the gap": {
+			method: steps{script, timed, front}, cfg: seeing(12, gap("", 1, 3)), code: 2, says: "--accept unseen-requests",
+		},
 		"a gap before the method": {method: steps{timed, front}, cfg: seeing(12, gap("", 0, 0.5))},
 		"a deviation and a gap": {
 			method: steps{timed, gauge("a", "errors: own").tolerating("[1, 2]")}, cfg: seeing(12, gap("", 1, 3)), code: 1,
@@ -94,7 +115,9 @@ func TestRequestsThatEdgesCannotSee(t *testing.T) {
 			method: steps{lasting, rate, own}, cfg: seeing(1, coverage{}), code: 2,
 			says: "own is not checked: not measured in full | rate is held",
 		},
-		"a stalled program": {more: daemon, method: steps{lasting, script}, cfg: Config{Traffic: &stalled}, code: 2},
+		"a stalled program": {
+			more: daemon, method: steps{lasting, script}, cfg: Config{Traffic: &stalled}, code: 2, says: "--accept unseen-requests",
+		},
 		"a stalled background step": {
 			method: steps{lasting, client, script}, cfg: Config{Traffic: &stalled}, code: 2, says: "scope: No request",
 		},
@@ -108,21 +131,30 @@ func TestRequestsThatEdgesCannotSee(t *testing.T) {
 		"two clients": {
 			more: daemon, method: steps{lasting, client, own}, cfg: seeing(12, coverage{}), says: "cannot tell your",
 		},
-		"a fault in the rollbacks":  {method: steps{timed, own}, rollbacks: steps{cut}, cfg: seeing(12, coverage{}), code: 2},
+		"a fault in the rollbacks": {
+			method: steps{timed, own}, rollbacks: steps{cut}, cfg: seeing(12, coverage{}), code: 2, says: "it last ran before the step",
+		},
 		"a script in the rollbacks": {method: steps{timed, own}, rollbacks: steps{deploy}, cfg: seeing(12, coverage{})},
 		"a client outlasts the probe": {
 			method: steps{deploy.background(), timed, own.pausing(0, 3)}, spans: ran("deploy", 0, 8), cfg: seeing(12, coverage{}),
 		},
-		"the only fault does so": {
-			method: steps{deploy.background(), own.pausing(5, 3)}, spans: ran("deploy", 0, 8), cfg: seeing(12, coverage{}), code: 2,
+		"a script in the background outlasts the probe": {
+			method: steps{deploy.background(), own.pausing(5, 3)}, spans: ran("deploy", 0, 8), cfg: seeing(12, coverage{}),
+			code: 2, says: "after the probe last ran",
 		},
-		"a cache after a script":    {method: steps{deploy.pausing(1, 4), front}, cfg: seeing(12, cached), code: 2},
-		"that script only prepares": {method: steps{deploy, timed, front}, cfg: seeing(12, cached)},
-		"that script is a client":   {method: steps{deploy.background(), front.pausing(5, 0)}, cfg: seeing(12, cached)},
-		"a cache before a program":  {more: daemon, method: steps{pause, front}, cfg: seeing(12, cached), code: 2},
-		"a tolerated wait":          {method: steps{lasting, latency}, cfg: waited(false)},
-		"a wait without an end":     {method: steps{lasting, latency}, cfg: waited(true), code: 2},
-		"the same after a script":   {method: steps{deploy.pausing(0, 5), front}, cfg: waited(true), code: 2, says: "unfinished-requests"},
+		"a cache after a script": {
+			method: steps{deploy.pausing(1, 4), front}, cfg: seeing(12, cached), code: 2, says: "--accept authorizer-cache",
+		},
+		"a cache after a script that only prepares": {method: steps{deploy, timed, front}, cfg: seeing(12, cached)},
+		"a cache after a script that is a client":   {method: steps{deploy.background(), front.pausing(5, 0)}, cfg: seeing(12, cached)},
+		"a cache before a program": {
+			more: daemon, method: steps{pause, front}, cfg: seeing(12, cached), code: 2, says: "--accept authorizer-cache",
+		},
+		"a tolerated wait": {method: steps{lasting, latency}, cfg: waited(false)},
+		"a wait without an end": {
+			method: steps{lasting, latency}, cfg: waited(true), code: 2, says: "--accept unfinished-requests",
+		},
+		"an unfinished wait after a script": {method: steps{deploy.pausing(0, 5), front}, cfg: waited(true), code: 2, says: "unfinished-requests"},
 	})
 }
 
@@ -143,17 +175,25 @@ func TestClientThatReportsItself(t *testing.T) {
 	throttle := inject("a", "fault: calls ec2 throttle").pausing(1, 4)
 	method := steps{timed, own}
 	checkStories(t, map[string]story{
-		"a gap":                    {more: client, method: method, cfg: reporting(Program{}, fine), says: "own is held", omits: "scope"},
-		"an early probe":           {more: client, method: steps{own, timed, front}, cfg: reporting(Program{}, fine), code: 2},
-		"an untolerated failure":   {more: client, method: steps{timed, front}, cfg: reporting(Program{}, failedAt(2)), code: 2},
+		"a gap": {more: client, method: method, cfg: reporting(Program{}, fine), says: "own is held", omits: "scope"},
+		"an early probe": {
+			more: client, method: steps{own, timed, front}, cfg: reporting(Program{}, fine), code: 2, says: "it last ran before the step",
+		},
+		"an untolerated failure": {
+			more: client, method: steps{timed, front}, cfg: reporting(Program{}, failedAt(2)), code: 2, says: "--accept failed-requests",
+		},
 		"an exit during the fault": {more: client, method: method, cfg: exitsAt(2), code: 2, says: "keep it running"},
-		"an exit after it":         {more: client, method: method, cfg: exitsAt(4)},
-		"an exit after a script":   {more: client, method: steps{deploy, own}, cfg: exitsAt(4), code: 2},
-		"another server":           {more: client, method: method, cfg: elsewhere, says: "scope: No request of your program"},
-		"a deployment script":      {more: client, method: steps{throttle, own}, cfg: elsewhere, omits: "scope"},
-		"ignored errors":           {more: client, method: method, cfg: reporting(refused, fine), says: "as curl does without -f"},
-		"reported errors":          {more: client, method: method, cfg: reporting(refused, failedAt(2)), omits: "scope"},
-		"errors on standard error": {more: client, method: method, cfg: reporting(Program{Unreported: "timeout"}, fine), code: 2},
+		"an exit after the fault":  {more: client, method: method, cfg: exitsAt(4)},
+		"an exit after a script": {
+			more: client, method: steps{deploy, own}, cfg: exitsAt(4), code: 2, says: "keep it running",
+		},
+		"another server":      {more: client, method: method, cfg: elsewhere, says: "scope: No request of your program"},
+		"a deployment script": {more: client, method: steps{throttle, own}, cfg: elsewhere, omits: "scope"},
+		"ignored errors":      {more: client, method: method, cfg: reporting(refused, fine), says: "as curl does without -f"},
+		"reported errors":     {more: client, method: method, cfg: reporting(refused, failedAt(2)), omits: "scope"},
+		"errors on standard error": {
+			more: client, method: method, cfg: reporting(Program{Unreported: "timeout"}, fine), code: 2, says: "--accept failed-requests",
+		},
 		"a fault of another edge": {more: client, method: method, cfg: reporting(Program{MissedSteps: []string{"a"}}, fine), code: 2,
 			says: "--edges 1 | own is not checked"},
 		"no method": {more: client, hypothesis: steps{own}, cfg: reporting(Program{}, fine)},

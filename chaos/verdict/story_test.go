@@ -113,6 +113,10 @@ func checkStories(t *testing.T, stories map[string]story) {
 			if got.ExitCode != s.code {
 				t.Errorf("got the exit code %d, want %d", got.ExitCode, s.code)
 			}
+			// Every doubt and every missing observation has this code, so the code alone does not show which rule has acted.
+			if s.code == 2 && s.says == "" {
+				t.Errorf("an inconclusive story must say its reason: %s", got.Sentence)
+			}
 			for want := range strings.SplitSeq(s.says, " | ") {
 				if !strings.Contains(text, want) {
 					t.Errorf("the outcome lacks %q", want)
