@@ -119,7 +119,7 @@ func (s *Server) buildHTTPServer() error {
 	}
 	s.callFaults.View = s.node.StaleView
 	s.callFaults.Started = time.Now()
-	s.callFaults.Hit = s.cfg.Faults.HitOutage
+	s.callFaults.Tally = s.serviceConfig.Tally
 	cfg := awshttp.Config{
 		CallFaults:       &s.callFaults,
 		Conn:             s.rpc.Conn(),

@@ -40,6 +40,7 @@ import (
 	"github.com/posternhq/postern/controlplane/vpcserver"
 	"github.com/posternhq/postern/internal/channel"
 	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/outage"
 	"github.com/posternhq/postern/internal/pki"
 	"github.com/posternhq/postern/internal/vpc/flow"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -51,6 +52,7 @@ import (
 	ramv1 "github.com/posternhq/postern/proto/postern/ram/v1"
 	route53v1 "github.com/posternhq/postern/proto/postern/route53/v1"
 	route53resolverv1 "github.com/posternhq/postern/proto/postern/route53resolver/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 	stsv1 "github.com/posternhq/postern/proto/postern/sts/v1"
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
@@ -178,7 +180,11 @@ func New(cfg Config) (*Server, error) {
 		IsTemporary:  cfg.FailFast,
 		TestInvoker:  s.invoker,
 		CheckService: s.relay.Check,
-		FaultHit:     cfg.Faults.HitRecorded,
+		Tally:        outage.NewTally(cfg.SharedDir, cfg.Faults.HitOutage),
+		FaultHit: func(record *statev1.DnsFault) {
+			cfg.Faults.HitRecorded(record)
+			cfg.LocalFaults.HitRecorded(record)
+		},
 	}.WithDefaults()
 
 	// Every call to a service passes through one chain of interceptors. Create the chain before the
@@ -247,6 +253,7 @@ func (s *Server) registerServices() {
 		OtherNodes:    s.otherNodes,
 		Flows:         &s.flows,
 		CallFaults:    &s.callFaults,
+		LocalFaults:   s.cfg.LocalFaults,
 		AllowReset:    s.cfg.Auth == AuthNone,
 		LoadExisting:  s.existingLoader(),
 		Servers:       s.servers,

@@ -40,6 +40,7 @@ import (
 	"github.com/posternhq/postern/internal/edgehealth"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/outage"
 	"github.com/posternhq/postern/internal/pki"
 	"github.com/posternhq/postern/internal/requestfeed"
 	"github.com/posternhq/postern/internal/syncclient"
@@ -77,6 +78,8 @@ type Config struct {
 	Credentials aws.Credentials
 	// Faults injects disk faults into operations on Dir. It may be nil.
 	Faults *fault.Set
+	// SharedDir is the data directory of a cluster whose processes all run on this machine, or "". See outage.NewTally.
+	SharedDir string
 	// MaxStaleness limits how long the edge may serve without confirming that its configuration is current.
 	// After that, it denies every request. Zero means no limit.
 	MaxStaleness   time.Duration
@@ -141,12 +144,19 @@ func New(cfg Config) (*Node, error) {
 			return nil, err
 		}
 	}
+	var injectedStatus func(string) int
+	if cfg.Faults != nil {
+		injectedStatus = cfg.Faults.BackendStatus
+	}
+	tally := outage.NewTally(cfg.SharedDir, cfg.Faults.HitOutage)
 	backends := integration.New(integration.Config{
 		Network:     netx.Fence(cfg.Network, n.assigned),
 		ClusterCAs:  cfg.Identity.Pool,
 		Credentials: cfg.Credentials,
 		Relay:       n.relay,
 		Bodies:      spool.Config{Memory: cfg.BodyMemory},
+
+		InjectedStatus: injectedStatus,
 	})
 	journal := &requestfeed.Journal{}
 	n.edge, err = edge.New(edge.Config{
@@ -158,7 +168,7 @@ func New(cfg Config) (*Node, error) {
 		Headers:      !cfg.NoPosternHeaders,
 		Denials:      cfg.Denials,
 		BodyMemory:   cfg.BodyMemory,
-		OutageHit:    cfg.Faults.HitOutage,
+		Tally:        tally,
 		Journal:      journal,
 		OnCall:       cfg.OnCall,
 		Logs:         n.logs, Lab: cfg.Lab,
@@ -176,7 +186,7 @@ func New(cfg Config) (*Node, error) {
 		Certificate:  keeper.ForDomain,
 		DrainTimeout: cfg.DrainTimeout,
 		Stale:        func() bool { return cfg.MaxStaleness > 0 && n.freshness() > cfg.MaxStaleness },
-		OutageHit:    cfg.Faults.HitOutage,
+		Tally:        tally,
 		Journal:      journal,
 		Shortages:    n.edge.Shortages(),
 		Logger:       logger.With("component", "balancer"),

@@ -2,33 +2,25 @@ package posterntest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
-	"strconv"
-	"sync"
 
 	"github.com/posternhq/postern/controlplane/faults"
 	"github.com/posternhq/postern/internal/fault"
 )
 
-// backendFaults holds the active backend faults. The control plane stores all other faults.
-type backendFaults struct {
-	mu     sync.Mutex
-	active []fault.Leased
-	// added counts all faults so far, so that no ID is used twice.
-	added int
-}
-
 // AddFault injects a fault until ClearFaults is called. The text has the syntax of `postern fault add`:
 //
-//	backend HOST:PORT   slow TIME [first N] | refuse [first N] | cut SIZE [first N]
-//	calls WHAT          quotas | throttle [PERCENT] [first N] | status 503 [PERCENT] [first N] | slow TIME [PERCENT]
+//	api NAME[/STAGE]    status CODE | slow TIME [JITTER] | down, each with an optional PERCENT or first N
+//	backend HOST:PORT   as for api | refuse [first N] | cut SIZE [first N]
+//	calls WHAT          as for api | quotas | throttle [PERCENT] [first N]
 //	dns NAME            down [PERCENT] | servfail [PERCENT] | slow TIME [PERCENT] | lag TIME | lost | reorder
 //	endpoints WHERE     late TIME
 //	zone ZONE           down [PERCENT] | slow TIME [JITTER] [PERCENT]
 //
 // The other outages work too: region, endpoint, target, function, peering and attachment.
-// HOST:PORT is the address in an integration's URI. Each edge counts the first N requests separately.
+// HOST:PORT is the address in an integration's URI. Each edge counts the first N requests to a backend separately.
 // WHAT selects calls of the AWS API: all, ec2 or apigateway:CreateDeployment, for example.
 //
 // The other kinds of faults need separate processes, which `postern cluster up` starts. AddFault returns an error for
@@ -40,8 +32,10 @@ func (c *Cluster) AddFault(ctx context.Context, text string) error {
 		return err
 	case wanted.Recorded():
 		_, err = faults.Cluster{Admin: c.admin}.Add(ctx, wanted, 0)
+	case wanted.Kind == fault.Backend && !c.local.HasRunningEdge():
+		err = errors.New("all edges have stopped, so nothing calls a backend")
 	case wanted.Kind == fault.Backend:
-		err = c.addBackendFault(wanted)
+		c.backends.Add(wanted, 0)
 	default:
 		return fmt.Errorf("fault %q: a cluster in one process has only backend, calls, dns and endpoints faults, and outages; "+
 			"use StopLeader or StopEdge, or start separate processes with `postern cluster up`", text)
@@ -52,36 +46,35 @@ func (c *Cluster) AddFault(ctx context.Context, text string) error {
 	return nil
 }
 
-func (c *Cluster) addBackendFault(wanted fault.Fault) error {
-	b := &c.backends
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.added++
-	active := append(slices.Clone(b.active), fault.Leased{ID: strconv.Itoa(b.added), Fault: wanted})
-	if err := c.local.SetBackendFaults(active); err != nil {
-		return err
+// FaultHits returns how many requests, calls or queries the active fault with this text has affected. A request counts before
+// its client gets the response. FaultHits returns an error if the fault is not active, or if the exact number is unknown, as
+// for an outage that drops whole connections, or after StopEdge.
+func (c *Cluster) FaultHits(ctx context.Context, text string) (int, error) {
+	wanted, err := fault.Parse(text)
+	if err != nil {
+		return 0, err
 	}
-	b.active = active
-	return nil
+	active, err := faults.Cluster{Admin: c.admin, CountsHits: true}.List(ctx)
+	if err != nil {
+		return 0, fmt.Errorf("list the faults: %w", err)
+	}
+	i := slices.IndexFunc(active, func(a faults.Active) bool { return a.Fault == wanted.String() })
+	switch {
+	case i < 0:
+		return 0, fmt.Errorf("fault %q is not active", text)
+	case active[i].Hits == nil || active[i].HitsIncomplete:
+		return 0, fmt.Errorf("fault %q: its hits are unknown, because it drops whole connections, or a node or an edge has stopped", text)
+	}
+	return int(*active[i].Hits), nil
 }
 
 // ClearFaults ends all faults. Changes and endpoints that a fault has already delayed stay delayed, until AdvanceDNS
 // skips the delay. Clearing DNS and endpoint faults needs a leader. Backend faults end even if ClearFaults fails.
 func (c *Cluster) ClearFaults(ctx context.Context) error {
-	if err := c.clearBackendFaults(); err != nil {
-		return fmt.Errorf("clear the backend faults: %w", err)
-	}
+	c.backends.Clear(func(string) bool { return true })
 	cluster := faults.Cluster{Admin: c.admin}
 	if _, err := cluster.Clear(ctx); err != nil {
 		return fmt.Errorf("clear the DNS and endpoint faults: %w", err)
 	}
 	return nil
-}
-
-func (c *Cluster) clearBackendFaults() error {
-	b := &c.backends
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.active = nil
-	return c.local.SetBackendFaults(nil)
 }

@@ -26,6 +26,7 @@ import (
 
 	"github.com/posternhq/postern/deploy/local"
 	"github.com/posternhq/postern/internal/channel"
+	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/watchdog"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
@@ -42,7 +43,7 @@ type Cluster struct {
 	local    *local.Cluster
 	conn     *watchdog.Conn
 	admin    adminv1.AdminClient
-	backends backendFaults
+	backends *fault.Local
 	// close stops the cluster on its first call, and returns the same result on every call.
 	close func() error
 }
@@ -87,12 +88,13 @@ func (o Options) New() (*Cluster, error) {
 	if o.Nodes < 0 || o.Edges < 0 {
 		return nil, fmt.Errorf("start a cluster with %d nodes and %d edges: the numbers must not be negative", o.Nodes, o.Edges)
 	}
+	backends := &fault.Local{}
 	cluster, err := local.New(local.Config{
 		Nodes:          o.Nodes,
 		Edges:          o.Edges,
 		DefaultProfile: "instant",
 		Settings:       &adminv1.Settings{Strict: &o.Strict},
-		BackendFaults:  true,
+		Faults:         backends,
 		// A stream that a test leaves open must not hold up its cleanup for long.
 		DrainTimeout: 5 * time.Second,
 	})
@@ -108,7 +110,7 @@ func (o Options) New() (*Cluster, error) {
 		stop()
 		return nil, fmt.Errorf("start a cluster: %w", err)
 	}
-	c := &Cluster{Addresses: cluster.Addresses(), roots: x509.NewCertPool(), local: cluster}
+	c := &Cluster{Addresses: cluster.Addresses(), roots: x509.NewCertPool(), local: cluster, backends: backends}
 	c.URL = "http://" + c.Addresses.API
 	c.close = sync.OnceValue(func() error {
 		var err error

@@ -5,7 +5,6 @@ package callfault
 
 import (
 	"maps"
-	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -13,6 +12,8 @@ import (
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/aws/awsmodel"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/outage"
+	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -32,8 +33,8 @@ type Call struct {
 type Injector struct {
 	// View returns the node's state.
 	View func() *state.View
-	// Hit counts a call that the fault with this text has tested.
-	Hit func(fault string)
+	// Tally selects the calls, and counts those that a fault has tested.
+	Tally *outage.Tally
 	// Started is when the node began to count.
 	Started time.Time
 
@@ -50,9 +51,8 @@ type identity struct {
 type activeFault struct {
 	fault.Fault
 	beganAt time.Time
-	// met counts the calls that the fault has selected.
-	met    int64
-	quotas buckets
+	rule    *outagev1.Outage
+	quotas  buckets
 	// affected counts the delayed or refused calls, by SERVICE:OPERATION.
 	affected map[string]uint64
 }
@@ -69,8 +69,11 @@ func (in *Injector) IsActive() bool {
 	return false
 }
 
-// isCallFault relies on every other outage having a share.
-func isCallFault(r *statev1.Record) bool { return r.GetOutage().GetOutage().GetShare() == 0 }
+// isCallFault relies on every other outage having a share or a number of first requests.
+func isCallFault(r *statev1.Record) bool {
+	o := r.GetOutage().GetOutage()
+	return o.GetShare() == 0 && o.GetFirst() == 0
+}
 
 // current returns the stored faults, in the order of their IDs, and forgets all others. The caller holds in.mu.
 func (in *Injector) current() (faults []*activeFault) {
@@ -83,6 +86,8 @@ func (in *Injector) current() (faults []*activeFault) {
 			// A later release may have stored a fault that this node cannot apply.
 			if parsed, err := fault.Parse(r.GetOutage().GetOutage().GetFault()); err == nil {
 				f = &activeFault{Fault: parsed, beganAt: time.Unix(0, key.beganAt), quotas: buckets{}, affected: map[string]uint64{}}
+				f.rule = parsed.Rule()
+				f.rule.BeganAt = key.beganAt
 			}
 		}
 		if f != nil {
@@ -93,38 +98,49 @@ func (in *Injector) current() (faults []*activeFault) {
 	return faults
 }
 
-// Meet returns how long a call must wait, and the error that then replaces it, or nil.
-func (in *Injector) Meet(c Call, now time.Time) (delay time.Duration, refusal *apierr.Error) {
+// Result is what the faults do to a call.
+type Result struct {
+	// Delay postpones the response, and not the call's effect.
+	Delay time.Duration
+	// Refusal, if set, replaces the call.
+	Refusal *apierr.Error
+	// DroppedBy is the text of a fault that leaves the call without an effect and a response, or "".
+	DroppedBy string
+}
+
+// Meet decides what the faults do to a call.
+func (in *Injector) Meet(c Call, now time.Time) (result Result) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	for _, f := range in.current() {
-		if refusal != nil && f.Effect != fault.Slow || !f.selects(c) {
+		if result.Refusal != nil && f.Effect != fault.Slow || !f.concerns(c) {
 			continue
 		}
-		// A program that stays within the quotas has been tested too.
-		in.Hit(f.String())
-		switch {
-		case f.Effect == fault.Slow:
-			delay += max(f.Time+time.Duration(float64(f.Jitter)*(2*rand.Float64()-1)), 0)
-		case f.Effect == fault.Quotas && f.quotas.take(c, now):
+		// The rule of quotas selects every call, because a program that stays within them has been tested too.
+		effect := outage.List{f.rule}.Draw(in.Tally)
+		if effect.Fault == "" || f.Effect == fault.Quotas && f.quotas.take(c, now) {
 			continue
-		default:
-			refusal = errorOf(c.Service, f.Status)
 		}
 		f.count(c)
+		switch f.Effect {
+		case fault.Down:
+			return Result{DroppedBy: effect.Fault}
+		case fault.Slow:
+			// The jitter must not hide that the call has met the fault.
+			result.Delay += max(effect.Delay, 1)
+		default:
+			result.Refusal = errorOf(c.Service, f.Status)
+		}
 	}
-	return delay, refusal
+	return result
 }
 
-func (f *activeFault) selects(c Call) bool {
-	switch {
-	case !f.SelectsCall(c.Service, c.Operation), c.IsLoad && f.First > 0:
+func (f *activeFault) concerns(c Call) bool {
+	if f.Effect == fault.Quotas && c.Service.SigningName != fault.QuotasService {
 		return false
-	case f.Effect == fault.Quotas:
-		return c.Service.SigningName == fault.QuotasService && !c.IsLoad
 	}
-	f.met++
-	return (f.First == 0 || f.met <= f.First) && 100*rand.Float64() < f.Percent
+	sparesLoad := f.First > 0 || f.Effect == fault.Quotas
+	return f.SelectsCall(c.Service, c.Operation) && (!c.IsLoad || !sparesLoad)
 }
 
 func (f *activeFault) count(c Call) {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/internal/aws/awsmodel"
-	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/outage"
 )
 
 func callOf(operation string) Call {
@@ -68,19 +68,16 @@ func TestSelectedCalls(t *testing.T) {
 		{"calls apigateway:CreateApiKey throttle first 2", user, 2, 2},
 		{"calls apigateway status 503 30%", user, 200, 400},
 		{"calls all quotas", Call{Service: awsmodel.ByID("ec2")}, 0, 0},
+		{"calls all down first 3", user, 3, 3},
 		{"calls all throttle", load, 1000, 1000},
 		{"calls all throttle first 2", load, 0, 0},
 		{"calls all quotas", load, 0, 0},
 	} {
-		parsed, err := fault.Parse(c.fault)
-		if err != nil {
-			t.Fatal(err)
-		}
-		f, selected := &activeFault{Fault: parsed}, 0
+		in, _ := injectorOf(t, c.fault)
+		selected := 0
+		in.Tally = outage.NewTally("", func(string) { selected++ })
 		for range 1000 {
-			if f.selects(c.call) {
-				selected++
-			}
+			in.Meet(c.call, began)
 		}
 		if selected < c.least || selected > c.most {
 			t.Errorf("%s selects %d of 1000 calls %+v, want %d to %d", c.fault, selected, c.call, c.least, c.most)

@@ -7,6 +7,7 @@ import (
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/aws/awsmodel"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/outage"
 	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -27,7 +28,7 @@ func injectorOf(t *testing.T, faults ...string) (in *Injector, id string) {
 	}
 	store := state.New()
 	store.Apply(1, []*statev1.Txn{txn})
-	return &Injector{View: store.View, Hit: func(string) {}}, id
+	return &Injector{View: store.View, Tally: outage.NewTally("", nil)}, id
 }
 
 func TestThreeDeletions(t *testing.T) {
@@ -48,9 +49,9 @@ func TestThreeDeletions(t *testing.T) {
 		in, id := injectorOf(t, c.faults...)
 		refused, delay := 0, time.Duration(0)
 		for range 3 {
-			wait, refusal := in.Meet(callOf("DeleteRestApi"), began)
-			delay += wait
-			if refusal != nil {
+			result := in.Meet(callOf("DeleteRestApi"), began)
+			delay += result.Delay
+			if result.Refusal != nil {
 				refused++
 			}
 		}

@@ -2,7 +2,7 @@
 // the console or the routes under /_postern/.
 //
 // Like `postern fault`, the package sends each request to the supervisor of `postern cluster up` if there is one, and
-// otherwise to the Admin service, which stores only outages, DNS faults and endpoint faults. The Admin service authorizes its callers.
+// otherwise to the Admin service, which lacks the faults of separate processes. The Admin service authorizes its callers.
 package faults
 
 import (
@@ -29,6 +29,8 @@ type Cluster struct {
 	// Patience is how long the supervisor keeps asking a process that has not confirmed a change. If Patience is 0,
 	// the supervisor asks once.
 	Patience time.Duration
+	// CountsHits makes List ask the nodes and edges for the hits of the faults that no supervisor holds.
+	CountsHits bool
 }
 
 // Active describes an active fault.
@@ -37,13 +39,17 @@ type Active struct {
 	Fault string `json:"fault"`
 	// LeftMS is the remaining time in milliseconds, or 0 if the fault lasts until it is cleared.
 	LeftMS int64 `json:"left_ms,omitempty"`
-	// Hits counts the operations that the fault has affected. Only a supervisor counts them.
-	Hits int64 `json:"hits,omitempty"`
+	// Hits counts the operations that the fault has affected. It is nil if they are not counted.
+	Hits *int64 `json:"hits,omitempty"`
+	// HitsIncomplete is true if Hits may be too low, because a process has restarted or does not respond.
+	HitsIncomplete bool `json:"hits_incomplete,omitempty"`
 }
 
 // Added is the result of Add.
 type Added struct {
 	Fault Active `json:"fault"`
+	// CountsSeparately is true if each edge counts an outage's first N requests by itself.
+	CountsSeparately bool `json:"counts_separately,omitempty"`
 	// Silent maps each process that has not confirmed the fault to the reason.
 	Silent map[string]string `json:"silent,omitempty"`
 }
@@ -69,7 +75,7 @@ func (c Cluster) Add(ctx context.Context, wanted fault.Fault, lasts time.Duratio
 		err := c.order(ctx, http.MethodPost, request, &added)
 		return added, err
 	}
-	if !wanted.Recorded() {
+	if !wanted.Recorded() && wanted.Kind != fault.Backend {
 		return Added{}, apierr.Unsupported("%s: such a fault acts on separate processes. "+
 			"Only `postern cluster up` starts processes", wanted)
 	}
@@ -80,7 +86,10 @@ func (c Cluster) Add(ctx context.Context, wanted fault.Fault, lasts time.Duratio
 		return Added{}, err
 	}
 	stored := response.GetFault()
-	return Added{Fault: Active{ID: stored.GetId(), Fault: fault.Words(stored), LeftMS: lasts.Milliseconds()}}, nil
+	return Added{
+		Fault:            Active{ID: stored.GetId(), Fault: fault.Words(stored), LeftMS: lasts.Milliseconds()},
+		CountsSeparately: response.GetCountsSeparately(),
+	}, nil
 }
 
 // MaxDuration is the longest duration of a fault.
@@ -118,7 +127,23 @@ func (c Cluster) List(ctx context.Context) ([]Active, error) {
 			all = append(all, stored)
 		}
 	}
+	if stored := all[len(supervised.Faults):]; c.CountsHits && len(stored) > 0 {
+		c.addHits(ctx, stored)
+	}
 	return all, nil
+}
+
+// addHits leaves the hits unknown if the cluster has no leader.
+func (c Cluster) addHits(ctx context.Context, stored []Active) {
+	ctx, cancel := context.WithTimeout(ctx, statusPatience)
+	defer cancel()
+	counted, _ := c.Admin.ListDnsFaults(ctx, &adminv1.ListDnsFaultsRequest{WithHits: true})
+	for _, f := range counted.GetFaults() {
+		if i := slices.IndexFunc(stored, func(a Active) bool { return a.ID == f.GetId() }); i >= 0 {
+			stored[i].Hits = f.Hits
+			stored[i].HitsIncomplete = f.GetHitsIncomplete()
+		}
+	}
 }
 
 // Clear ends the faults with the given IDs, or all faults if there are no IDs. An unknown ID is an error.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"slices"
 	"testing"
 	"time"
@@ -54,7 +55,7 @@ func (s *fakeSupervisor) Call(_ context.Context, method, _ string, in, out any) 
 }
 
 func TestAdd(t *testing.T) {
-	const process = "backend 127.0.0.1:9000 refuse"
+	const process = "disk n1 hang"
 	for _, c := range []struct {
 		name, fault                       string
 		lasts                             time.Duration
@@ -130,12 +131,12 @@ func TestListMergesBothSources(t *testing.T) {
 	supervisor := &fakeSupervisor{response: `{"faults":[{"id":"1","fault":"both","hits":4}]}`}
 	got, err := Cluster{Admin: admin, Supervisor: supervisor}.List(t.Context())
 	want := []Active{
-		{ID: "1", Fault: "both", Hits: 4},
+		{ID: "1", Fault: "both", Hits: new(int64(4))},
 		{ID: "endless", Fault: "endless"},
 		{ID: "timed", Fault: "timed", LeftMS: 2000},
 		{ID: "ending", Fault: "ending", LeftMS: 1},
 	}
-	if err != nil || !slices.Equal(got, want) {
+	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("List = %+v, %v, want %+v", got, err, want)
 	}
 }

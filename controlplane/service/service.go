@@ -13,6 +13,7 @@ import (
 	"github.com/posternhq/postern/controlplane/model/ec2kind"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/clock"
+	"github.com/posternhq/postern/internal/outage"
 	"github.com/posternhq/postern/internal/pki"
 	"github.com/posternhq/postern/internal/sched"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -62,6 +63,8 @@ type Config struct {
 	CheckService func(name string) error
 	// FaultHit, if set, is called for each DNS change or network interface that an injected fault affects.
 	FaultHit func(*statev1.DnsFault)
+	// Tally counts the requests that outages affect at this node. It may be nil.
+	Tally *outage.Tally
 	// IsTemporary is set in the cluster to which `postern check` deploys.
 	IsTemporary bool
 	// Existing is nil for all services that serve clients.

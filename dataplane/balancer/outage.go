@@ -10,7 +10,6 @@ import (
 	"net/netip"
 	"os"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -144,7 +143,7 @@ func (s *Server) sufferOnArrival(w http.ResponseWriter, r *request) bool {
 		return true
 	}
 	outages, _ := c.degradationsOnArrival(r)
-	effect := outages.Draw(s.cfg.OutageHit)
+	effect := outages.Draw(s.cfg.Tally)
 	ctx, cancel := context.WithTimeout(r.Context(), effect.Delay+outage.Silence)
 	defer cancel()
 	if !effect.Wait(ctx) {
@@ -168,7 +167,7 @@ func (s *Server) sufferDegradations(w http.ResponseWriter, r *request, outages o
 		return true
 	}
 	_, met := s.current.Load().degradationsOnArrival(r)
-	effect := outages.AfterZones(met).Draw(s.cfg.OutageHit)
+	effect := outages.AfterZones(met).Draw(s.cfg.Tally)
 	ctx, cancel := context.WithTimeout(r.Context(), r.balancer.idleTimeout())
 	defer cancel()
 	switch {
@@ -313,15 +312,8 @@ func (c *degradedConn) respond(status int) error {
 	if c.encrypted {
 		return errInjected
 	}
-	response := &http.Response{
-		StatusCode:    status,
-		ProtoMajor:    1,
-		ProtoMinor:    1,
-		Header:        http.Header{"Content-Type": {"application/json"}},
-		Body:          io.NopCloser(strings.NewReader(outage.Body)),
-		ContentLength: int64(len(outage.Body)),
-		Close:         true,
-	}
+	response := outage.Response(status)
+	response.Close = true
 	return errors.Join(errInjected, relay.ErrAnswered, response.Write(c.client))
 }
 
@@ -335,7 +327,7 @@ func (s *Server) drawForFlow(f *flow, link *linkConn, inHandshake bool) outage.E
 		// The request that follows the handshake meets the zones.
 		outages = outages.AfterZones(zones)
 	}
-	return outages.Draw(s.cfg.OutageHit)
+	return outages.Draw(s.cfg.Tally)
 }
 
 // isDown reports whether a total outage lies on the way of a flow.

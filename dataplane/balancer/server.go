@@ -17,6 +17,7 @@ import (
 	"github.com/posternhq/postern/internal/delivery"
 	"github.com/posternhq/postern/internal/fairshare"
 	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/outage"
 	"github.com/posternhq/postern/internal/requestfeed"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
@@ -36,8 +37,8 @@ type Config struct {
 	DrainTimeout time.Duration
 	// Stale reports whether the configuration is too old to admit new connections. It may be nil.
 	Stale func() bool
-	// OutageHit, if set, is called with the text of each outage that affects a request.
-	OutageHit func(fault string)
+	// Tally counts the requests that outages affect. It may be nil.
+	Tally *outage.Tally
 	// Journal, if set, records finished requests.
 	Journal *requestfeed.Journal
 	// Shortages, if set, is told of connections that are refused for lack of open files.

@@ -148,7 +148,7 @@ func (e *Edge) callLambdaAuthorizer(q *request, r *http.Request, c *policy.Combi
 		asked := time.Now()
 		call := lambda.Call{ARN: plan.Function, Payload: event}
 		function := q.authorizerCallInput(r)
-		function.OutageHit = e.cfg.OutageHit
+		function.Tally = e.cfg.Tally
 		said, fault, err := e.cfg.Backends.Invoke(client, authorizer.Timeout, function, call)
 		q.authorizerLatency = time.Since(asked)
 		if fault == integration.Aborted {

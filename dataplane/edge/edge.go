@@ -26,6 +26,7 @@ import (
 	"github.com/posternhq/postern/internal/aws/issuer"
 	"github.com/posternhq/postern/internal/clock"
 	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/outage"
 	"github.com/posternhq/postern/internal/requestfeed"
 	"github.com/posternhq/postern/internal/sched"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
@@ -35,8 +36,8 @@ import (
 type Config struct {
 	// ID names the edge in its logs.
 	ID string
-	// OutageHit, if set, is called with the text of each outage that affects a request.
-	OutageHit func(fault string)
+	// Tally counts the requests that outages affect. It may be nil.
+	Tally *outage.Tally
 	// Journal, if set, records finished requests.
 	Journal *requestfeed.Journal
 	// OnCall, if set, is told of each call of a backend or of an authorizer's function, before the client gets an error.

@@ -186,7 +186,7 @@ func (e *Edge) buildIntegrationCall(q *request, r *http.Request) verdict {
 			Time:       q.time,
 			Trace:      q.outgoing.Trace,
 			Outages:    q.snapshot.Outages(),
-			OutageHit:  e.cfg.OutageHit,
+			Tally:      e.cfg.Tally,
 		}
 	}
 	if q.method.Integration.Service != nil {

@@ -1,14 +1,17 @@
 package edge
 
 import (
+	"context"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/posternhq/postern/dataplane/compile"
 	"github.com/posternhq/postern/dataplane/listen"
 	"github.com/posternhq/postern/dataplane/mapping"
 	"github.com/posternhq/postern/internal/outage"
+	"github.com/posternhq/postern/internal/requestfeed"
 	"github.com/posternhq/postern/internal/sched"
 	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
 )
@@ -39,6 +42,49 @@ func regionOutages(q *request, t *compile.Table) outage.List {
 	return t.Outages().InRegion(q.api.Region)
 }
 
+// apiOutages returns the outages of the API's stage.
+func apiOutages(q *request, t *compile.Table) outage.List {
+	if len(t.Outages()) == 0 {
+		return nil
+	}
+	return t.Outages().OfAPI(q.api.ID, q.stageName)
+}
+
+// sufferAPIOutages differs from sufferOutages in that it delays the response, so a client that gives up has still had its
+// effect on the backend.
+func sufferAPIOutages(e *Edge, q *request, r *http.Request) verdict {
+	outages := apiOutages(q, q.snapshot.Table)
+	if len(outages) == 0 || q.hasMetAPIOutages {
+		return allowed
+	}
+	q.hasMetAPIOutages = true
+	effect := e.draw(outages, r)
+	if effect.Delay > 0 {
+		q.out.held = &heldResponse{client: r.Context(), delay: effect.Delay}
+		effect.Delay = 0
+	}
+	return e.suffer(q, r, effect, apiOutages)
+}
+
+// heldResponse is a response that an outage delays.
+type heldResponse struct {
+	client context.Context
+	delay  time.Duration
+	// wasAbandoned is true if the client has left during the delay.
+	wasAbandoned bool
+}
+
+// wait is called before the response begins. The receiver may be nil.
+func (h *heldResponse) wait() {
+	if h != nil {
+		h.wasAbandoned = !sched.Sleep(h.client, h.delay)
+	}
+}
+
+func previewAPIOutages(_ *Edge, q *request, _ *http.Request) verdict {
+	return q.previewOutages(apiOutages)
+}
+
 func sufferPathOutages(e *Edge, q *request, r *http.Request) verdict {
 	return e.sufferOutages(q, r, pathOutages)
 }
@@ -67,7 +113,19 @@ func (e *Edge) sufferOutages(q *request, r *http.Request, find outageFinder) ver
 	if len(outages) == 0 {
 		return allowed
 	}
-	effect := outages.Draw(e.cfg.OutageHit)
+	return e.suffer(q, r, e.draw(outages, r), find)
+}
+
+// draw decides what outages do to a request. Postern's own clients leave the first N requests to the user's client.
+func (e *Edge) draw(outages outage.List, r *http.Request) outage.Effect {
+	if agent := r.UserAgent(); requestfeed.IsHealthCheck(agent) || strings.HasPrefix(agent, requestfeed.LoadAgent) {
+		outages = outages.WithoutFirst()
+	}
+	return outages.Draw(e.cfg.Tally)
+}
+
+// suffer applies the effect of the outages that find has returned.
+func (e *Edge) suffer(q *request, r *http.Request, effect outage.Effect, find outageFinder) verdict {
 	if effect.Dropped {
 		isCause := func(o *outagev1.Outage) bool { return o.GetFault() == effect.Fault }
 		for began := time.Now(); len(find(q, e.Table()).Where(isCause)) > 0; {
@@ -142,14 +200,22 @@ func (q *request) previewFunctionOutages() verdict {
 	return v
 }
 
+func describePathDelays(q *request) (subject, detail string) {
+	return "", describeDelays(pathOutages(q, q.snapshot.Table))
+}
+
+func describeAPIDelays(q *request) (subject, detail string) {
+	return "", describeDelays(apiOutages(q, q.snapshot.Table))
+}
+
 // describeDelays names an outage that slows the request down.
-func describeDelays(q *request) (subject, detail string) {
-	for _, o := range pathOutages(q, q.snapshot.Table) {
+func describeDelays(outages outage.List) (detail string) {
+	for _, o := range outages {
 		if o.GetDelayNanos() > 0 {
 			detail = describeDelay(o)
 		}
 	}
-	return "", detail
+	return detail
 }
 
 func describeDelay(o *outagev1.Outage) string {

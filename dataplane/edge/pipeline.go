@@ -31,6 +31,7 @@ const (
 	stepAPI
 	stepRegionOutage
 	stepStage
+	stepAPIOutage
 	stepMethod
 	stepAuthenticate
 	stepGate
@@ -49,13 +50,14 @@ const (
 // steps lists everything that happens to a request, in order. The first step that refuses the request determines
 // the response. The last step writes the backend's response.
 var steps = [numSteps]step{
-	stepPathOutage:     {hopkind.Outage, sufferPathOutages, previewPathOutages, describeDelays},
+	stepPathOutage:     {hopkind.Outage, sufferPathOutages, previewPathOutages, describePathDelays},
 	stepSize:           {hopkind.Size, checkSize, checkSize, nil},
 	stepVersion:        {hopkind.Version, waitAndCheckMinVersion, checkMinVersion, nil},
 	stepSnapshot:       {hopkind.Edge, requireSnapshot, requireSnapshot, nil},
 	stepAPI:            {hopkind.API, resolveAPIAndChargeConnection, resolveAPI, describeAPI},
 	stepRegionOutage:   {hopkind.Outage, sufferRegionOutage, previewRegionOutage, nil},
 	stepStage:          {hopkind.Stage, resolveStageAndCountCanary, resolveStage, describeStage},
+	stepAPIOutage:      {hopkind.Outage, sufferAPIOutages, previewAPIOutages, describeAPIDelays},
 	stepMethod:         {hopkind.Method, resolveMethodAndClaimFiles, resolveMethod, describeMethod},
 	stepAuthenticate:   {hopkind.Caller, authenticate, authenticate, describeCaller},
 	stepGate:           {hopkind.Policies, checkResourceAndEndpointPolicies, checkResourceAndEndpointPolicies, describeCaller},

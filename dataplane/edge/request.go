@@ -117,6 +117,8 @@ type request struct {
 	record *logRecord
 	// injectedStatus is the status with which an outage replaces the response, or 0.
 	injectedStatus int
+	// hasMetAPIOutages keeps a request that is authorized twice from meeting those outages twice.
+	hasMetAPIOutages bool
 	// hasForwardedHeaders is true once addForwardedHeaders has added its headers.
 	hasForwardedHeaders bool
 	missingParams       []string
@@ -141,7 +143,7 @@ func (q *request) resetForSnapshot(in *servingSnapshot) {
 		snapshot: in, arrival: q.arrival, time: q.time, requestID: q.requestID, extendedID: q.extendedID,
 		verifier: q.verifier, out: q.out, body: q.body, httpRequest: q.httpRequest, originalMethod: q.originalMethod,
 		record: q.record, canaryDraw: q.canaryDraw, minIndex: q.minIndex, calledAuthorizer: q.calledAuthorizer,
-		bodySum: q.bodySum, isBodyHashed: q.isBodyHashed, undispatched: q.undispatched,
+		bodySum: q.bodySum, isBodyHashed: q.isBodyHashed, undispatched: q.undispatched, hasMetAPIOutages: q.hasMetAPIOutages,
 	}
 }
 

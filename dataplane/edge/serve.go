@@ -41,6 +41,10 @@ func (e *Edge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer func() {
 		q.Dispatch()
 		q.turns.Finish(r.Context())
+		if q.out.held != nil && q.out.held.wasAbandoned {
+			q.completed = false
+			q.out.wrote = false
+		}
 		if !q.completed && !q.out.wrote {
 			q.out.status = statusNoResponse
 		}
@@ -134,6 +138,8 @@ type responseRecorder struct {
 	requestBody *spool.Request // nil: the request has no body
 	// reporter is nil unless the client has requested a report.
 	reporter *reporter
+	// held is nil unless an outage delays the response.
+	held *heldResponse
 
 	// record is the request's log record, to which the size of each write is added. It is nil if the stage
 	// has no logs. If the response is compressed, a writer of type countingWriter adds the compressed size
@@ -158,6 +164,7 @@ func (c countingWriter) Write(p []byte) (int, error) {
 func (w *responseRecorder) WriteHeader(status int) {
 	if !w.wrote {
 		missing := w.requestBody.Discard() != nil
+		w.held.wait()
 		w.status, w.wrote = status, true
 		if w.reporter != nil {
 			w.reporter.addHeader(status)
@@ -179,8 +186,11 @@ func (w *responseRecorder) WriteHeader(status int) {
 }
 
 func (w *responseRecorder) Write(p []byte) (int, error) {
-	if w.reporter != nil && !w.wrote {
-		w.reporter.addHeader(w.status)
+	if !w.wrote {
+		w.held.wait()
+		if w.reporter != nil {
+			w.reporter.addHeader(w.status)
+		}
 	}
 	w.wrote = true
 	if w.record != nil {

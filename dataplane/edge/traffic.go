@@ -145,6 +145,9 @@ func (t *trafficCounter) report(query *edgev1.TrafficQuery, now time.Time) *edge
 func (e *Edge) TrafficCounts(query *edgev1.TrafficQuery) *edgev1.Traffic {
 	now := e.cfg.Now()
 	report := e.traffic.report(query, now)
+	if query.GetWithHits() {
+		report.Hits = e.cfg.Tally.Report(e.Table().Outages())
+	}
 	if query.GetAccount() == "" {
 		report.Outages = e.outageHistory.since(now.Add(-trafficIntervals * trafficSeconds * time.Second))
 	}

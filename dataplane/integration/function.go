@@ -30,9 +30,9 @@ type Function struct {
 	Time      time.Time
 	// Trace records the call for the logs. It may be nil.
 	Trace *Trace
-	// Outages lists the outages that are in force. OutageHit, if set, is called for each that affects the call.
-	Outages   outage.List
-	OutageHit func(fault string)
+	// Outages lists the outages that are in force. Tally, which may be nil, counts their hits.
+	Outages outage.List
+	Tally   *outage.Tally
 	// isProxy is set if the function's result describes an HTTP response.
 	isProxy bool
 }

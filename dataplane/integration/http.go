@@ -52,7 +52,7 @@ func (p *Pool) callBackend(ctx *limited, c *Call, to *mapping.Outgoing, respond 
 	span := tracing.Call(out)
 	c.Trace.send(out)
 	c.dispatch()
-	res, err := way.RoundTrip(out)
+	res, err := p.send(way, out)
 	c.Sent = err == nil || !isDialError(err)
 	c.Trace.receive(res)
 	span.Returned(res, err)

@@ -50,7 +50,7 @@ func (p *Pool) startInvocation(client, ctx context.Context, f *Function, call la
 	if err != nil {
 		return nil, Misconfigured, err
 	}
-	switch effect := f.Outages.OfFunction(call.ARN).Draw(f.OutageHit); {
+	switch effect := f.Outages.OfFunction(call.ARN).Draw(f.Tally); {
 	case !effect.Wait(ctx):
 		fault, _ := failure(client, ctx, ctx.Err())
 		return nil, fault, &OutageError{Fault: effect.Fault}
@@ -76,7 +76,7 @@ func (p *Pool) startInvocation(client, ctx context.Context, f *Function, call la
 	}
 	span := tracing.Call(out)
 	f.Trace.send(out)
-	res, err := p.verified.RoundTrip(out)
+	res, err := p.send(p.verified, out)
 	f.Trace.receive(res)
 	span.Returned(res, err)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strconv"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -16,6 +17,7 @@ import (
 	"github.com/posternhq/postern/internal/aws/backendtls"
 	"github.com/posternhq/postern/internal/fairshare"
 	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/outage"
 	"github.com/posternhq/postern/internal/resend"
 )
 
@@ -34,6 +36,8 @@ type Config struct {
 	Relay Relay
 	// Bodies limits the space for requests, and separately that for buffered responses.
 	Bodies spool.Config
+	// InjectedStatus, if set, returns the status with which a fault replaces the next response of a HOST:PORT, or 0.
+	InjectedStatus func(address string) int
 }
 
 // Pool keeps the connections to all backends.
@@ -129,6 +133,27 @@ func transport(dial dialer) *http.Transport {
 
 // RoundTrip sends a request on the edge's own behalf. It sets no timeout and follows no redirects.
 func (p *Pool) RoundTrip(req *http.Request) (*http.Response, error) { return p.verified.RoundTrip(req) }
+
+// send sends a request to a backend, unless a fault answers in the backend's place.
+func (p *Pool) send(way *resender, out *http.Request) (*http.Response, error) {
+	if p.cfg.InjectedStatus != nil {
+		if status := p.cfg.InjectedStatus(hostPortOf(out.URL)); status != 0 {
+			if out.Body != nil {
+				_ = out.Body.Close()
+			}
+			return outage.Response(status), nil
+		}
+	}
+	return way.RoundTrip(out)
+}
+
+// hostPortOf returns the address of a URL. It allocates only if the port is implied.
+func hostPortOf(u *url.URL) string {
+	if u.Port() != "" {
+		return u.Host
+	}
+	return net.JoinHostPort(u.Hostname(), strconv.Itoa(int(portOf(u))))
+}
 
 // Requests returns the store of the requests' bodies.
 func (p *Pool) Requests() *spool.Store { return p.requests }

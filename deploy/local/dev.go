@@ -89,8 +89,8 @@ type Config struct {
 	DrainTimeout time.Duration
 	// TrustedProxies may set the source address of a connection with PROXY v2.
 	TrustedProxies []netip.Prefix
-	// BackendFaults routes the edges' connections through the code that injects faults, for SetBackendFaults.
-	BackendFaults bool
+	// Faults, if set, lets the cluster apply backend faults, and count the hits of DNS and endpoint faults.
+	Faults *fault.Local
 	// APILog receives the logs of APIs from all edges. It may be nil.
 	APILog io.Writer
 	// OtherServices are the servers to which the nodes forward requests for services that Postern lacks.
@@ -268,6 +268,8 @@ func (c *Cluster) assembleNodes(open *listeners) error {
 			Proxy:   func() string { return c.addresses.Proxy },
 			Logger:  c.cfg.Logger, Registerer: c.labeledRegisterer("node", nodeID(i)), Credentials: lambda.Environment(),
 			ObserveOperation: c.cfg.ObserveOperation,
+			LocalFaults:      c.cfg.Faults,
+			SharedDir:        c.addresses.Data,
 			OtherServices:    c.cfg.OtherServices, FailFast: c.cfg.FailFast, ObserveCall: c.cfg.ObserveCall,
 		})
 		if err != nil {
@@ -305,17 +307,15 @@ func (c *Cluster) assembleEdges(open *listeners) error {
 		}
 		peers := newPeers(identity)
 		open.add(peers)
-		var faults *fault.Set
-		if c.cfg.BackendFaults {
-			faults = fault.NewSet(edgeID(i))
-		}
+		faults := c.cfg.Faults.NewEdge(edgeID(i))
 		node, err := dataplane.New(dataplane.Config{
 			ID:       edgeID(i),
 			Dir:      filepath.Join(c.addresses.Data, "edges", edgeID(i)),
 			Identity: identity,
 			Seal:     seal,
 			Servers:  c.addresses.GRPC,
-			Dial:     peers.Conn, Port: port, Public: c.addresses.Public, Network: fault.Network(netx.Host(), faults),
+			Dial:     peers.Conn, Port: port, Public: c.addresses.Public, Network: fault.Dialing(netx.Host(), faults),
+			SharedDir:    c.addresses.Data,
 			Faults:       faults,
 			OnCall:       c.cfg.OnCall,
 			Credentials:  lambda.Environment(),
@@ -326,7 +326,7 @@ func (c *Cluster) assembleEdges(open *listeners) error {
 		if err != nil {
 			return fmt.Errorf("edge %s: %w", edgeID(i), err)
 		}
-		c.edges = append(c.edges, &edgeMember{Node: node, member: newMember(edgeID(i)), faults: faults})
+		c.edges = append(c.edges, &edgeMember{Node: node, member: newMember(edgeID(i))})
 	}
 	return nil
 }
@@ -347,6 +347,7 @@ func (c *Cluster) assembleDNS(open *listeners) error {
 		Transfer:   c.cfg.Transfer,
 		Resolvers:  c.cfg.Resolvers,
 		AskEdge:    c.edgeHealth,
+		FaultHit:   c.cfg.Faults.HitRecorded,
 		Logger:     c.cfg.Logger,
 		Registerer: c.labeledRegisterer("server", dnsID),
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/posternhq/postern/controlplane"
 	"github.com/posternhq/postern/dataplane"
 	"github.com/posternhq/postern/internal/edgehealth"
-	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/sched"
 )
 
@@ -32,8 +31,6 @@ type nodeMember struct {
 type edgeMember struct {
 	*dataplane.Node
 	member
-	// faults is nil unless Config.BackendFaults is set.
-	faults *fault.Set
 }
 
 func newMember(id string) member {
@@ -138,20 +135,8 @@ func (c *Cluster) StoppedEdges() []string {
 	return ids
 }
 
-// SetBackendFaults replaces the backend faults of all edges. The faults do not expire. It returns an error if no edge
-// can apply the faults.
-func (c *Cluster) SetBackendFaults(faults []fault.Leased) error {
-	if !c.cfg.BackendFaults {
-		return errors.New("the cluster was started without backend faults")
-	}
-	if len(faults) > 0 && len(c.StoppedEdges()) == len(c.edges) {
-		return errors.New("all edges have stopped, so nothing calls a backend")
-	}
-	for _, e := range c.edges {
-		e.faults.Hold(faults...)
-	}
-	return nil
-}
+// HasRunningEdge reports whether any edge has not been stopped.
+func (c *Cluster) HasRunningEdge() bool { return len(c.StoppedEdges()) < len(c.edges) }
 
 // edgeHealth implements dnsprop.Config.AskEdge. The edges share the process, so the DNS server needs no connection.
 func (c *Cluster) edgeHealth(_ context.Context, id, _ string) (edgehealth.Report, error) {

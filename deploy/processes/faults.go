@@ -48,6 +48,8 @@ type Faults struct {
 	mu         sync.Mutex
 	leases     []*lease
 	leaseCount int
+	// storing holds the outages that are being stored. The processes get them first, so that no hit goes uncounted.
+	storing []*lease
 	// clearing holds the faults that are being cleared, until the processes have reported their last hits.
 	clearing []*lease
 	// faulty is the set of members whose last response listed faults. They keep getting updates until they
@@ -92,7 +94,9 @@ func NewFaults(cfg FaultsConfig) *Faults {
 		faulty:    map[string]bool{},
 		sendLocks: map[string]*sync.Mutex{},
 	}
-	f.mux.HandleFunc("GET /faults", jsonHandler(func(*http.Request, struct{}) (any, error) {
+	f.mux.HandleFunc("GET /faults", jsonHandler(func(r *http.Request, _ struct{}) (any, error) {
+		// The processes respond with their hits.
+		f.sendFaults(r.Context(), f.hasFaultsFor)
 		return map[string]any{"faults": f.List()}, nil
 	}))
 	f.mux.HandleFunc("POST /faults", jsonHandler(func(r *http.Request, w supervision.Wanted) (any, error) { return f.addFault(r.Context(), w) }))
@@ -138,14 +142,17 @@ func (f *Faults) addFault(ctx context.Context, w supervision.Wanted) (supervisio
 	case resolved.Kind == fault.Process, resolved.Kind == fault.Certificate:
 		l.undo, err = f.cfg.Impose(ctx, resolved)
 	case resolved.Recorded():
+		if resolved.IsOutage() {
+			f.announce(ctx, l)
+		}
 		err = f.storeInCluster(ctx, l)
 	}
 	if err != nil && l.undo == nil {
 		return supervision.Added{}, fmt.Errorf("%s: %w", resolved, err)
 	}
 	f.mu.Lock()
-	f.leaseCount++
-	l.id = strconv.Itoa(f.leaseCount)
+	f.storing = slices.DeleteFunc(f.storing, func(other *lease) bool { return other == l })
+	f.assignID(l)
 	switch {
 	case err != nil:
 		// Part of the fault may have started. Expire the lease, so that Run undoes that part.
@@ -175,6 +182,23 @@ func (f *Faults) addFault(ctx context.Context, w supervision.Wanted) (supervisio
 	// Wake Run, so that it learns when the lease expires.
 	f.Push()
 	return out, nil
+}
+
+// assignID gives a lease its ID, unless it has one. Faults.mu is held.
+func (f *Faults) assignID(l *lease) {
+	if l.id == "" {
+		f.leaseCount++
+		l.id = strconv.Itoa(f.leaseCount)
+	}
+}
+
+// announce lets the processes count the hits of an outage that is about to be stored.
+func (f *Faults) announce(ctx context.Context, l *lease) {
+	f.mu.Lock()
+	f.assignID(l)
+	f.storing = append(f.storing, l)
+	f.mu.Unlock()
+	f.sendFaults(ctx, func(string) bool { return true })
 }
 
 // describe describes the lease. Faults.mu is held.
@@ -480,7 +504,7 @@ func (f *Faults) sendFaultsTo(ctx context.Context, name string, client fault.Cli
 	defer turn.Unlock()
 	want := []fault.Leased{}
 	f.mu.Lock()
-	for _, l := range f.leases {
+	for _, l := range slices.Concat(f.leases, f.storing) {
 		if concernsProcess(l.fault, name) {
 			want = append(want, fault.Leased{ID: l.id, Fault: l.fault})
 		}

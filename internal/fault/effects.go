@@ -13,8 +13,6 @@ type effects struct {
 
 	cut, blackhole bool
 	delay, jitter  time.Duration
-	// answer is the backend's extra response time, in addition to the link's delay.
-	answer time.Duration
 	// rate is the bandwidth limit in bytes per second, or 0 for no limit.
 	rate int64
 	// breakAfter is the number of response bytes after which the connection is cut. Zero means never.
@@ -39,11 +37,9 @@ func (e *effects) add(c *counter) {
 		e.cut = true
 	case Refuse:
 		e.cut = true
-	case Blackhole, Firewall:
+	case Blackhole, Firewall, Down:
 		e.blackhole = true
-	case Slow:
-		e.answer += f.Time
-	case Delay:
+	case Delay, Slow:
 		e.delay += f.Time
 		e.jitter += f.Jitter
 	case Loss:
@@ -131,9 +127,8 @@ type peer struct {
 	dialled string
 	// address is the resolved, numeric form of dialled, once it is known.
 	address string
-	// over lists the IDs of the expired "first N" faults, which affect only the first N requests to a
-	// backend. They no longer apply to this connection.
-	over []string
+	// spared lists the IDs of the backend faults that have not selected the connection's current request.
+	spared []string
 }
 
 func (p *peer) in(t Targets) bool {
@@ -146,7 +141,8 @@ func (p *peer) in(t Targets) bool {
 func (f Fault) directions(self string, other *peer) (out, in bool) {
 	switch f.Kind {
 	case Backend:
-		return false, other.in(Targets{f.Address})
+		in = other.in(Targets{f.Address})
+		return in && f.Effect == Down, in
 	case Link:
 		from := slices.Contains(f.On, self) && other.in(f.To)
 		to := other.in(f.On) && slices.Contains(f.To, self)
@@ -168,7 +164,7 @@ func (f Fault) directions(self string, other *peer) (out, in bool) {
 func (s *state) pathTo(self string, other *peer) *path {
 	var p path
 	for _, c := range s.counters {
-		if slices.Contains(other.over, c.ID) {
+		if slices.Contains(other.spared, c.ID) {
 			continue
 		}
 		out, in := c.Fault.directions(self, other)
@@ -224,7 +220,7 @@ func (s *schedule) happens(e *effects, effect Effect, p float64) bool {
 // at returns the arrival time of n bytes that are sent now.
 func (s *schedule) at(e *effects, now time.Time, n int) time.Time {
 	if n > 0 {
-		e.counters.hit(Delay, Rate, Slow)
+		e.counters.hit(Delay, Rate)
 	}
 	if e.rate > 0 {
 		if s.free.Before(now) {
@@ -233,7 +229,7 @@ func (s *schedule) at(e *effects, now time.Time, n int) time.Time {
 		s.free = s.free.Add(time.Duration(float64(n) / float64(e.rate) * float64(time.Second)))
 		now = s.free
 	}
-	return now.Add(s.travel(e) + e.answer)
+	return now.Add(s.travel(e))
 }
 
 func (s *schedule) travel(e *effects) time.Duration {

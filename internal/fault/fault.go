@@ -33,8 +33,10 @@ const (
 
 // The kinds of outages, which are faults of a user's simulated resources.
 const (
-	Zone     Kind = "zone"
-	Region   Kind = "region"
+	Zone   Kind = "zone"
+	Region Kind = "region"
+	// API affects the requests to one API, to one of its stages, or to all APIs.
+	API      Kind = "api"
 	Endpoint Kind = "endpoint"
 	// Target affects a target of a load balancer.
 	Target   Kind = "target"
@@ -47,7 +49,7 @@ const (
 	Calls Kind = "calls"
 )
 
-var outageKinds = []Kind{Zone, Region, Endpoint, Target, Function, Peering, Attachment, Calls}
+var outageKinds = []Kind{Zone, Region, API, Endpoint, Target, Function, Peering, Attachment, Calls}
 
 // Effect is how a fault breaks its target.
 type Effect string
@@ -115,8 +117,8 @@ type Fault struct {
 	Bytes int64
 	// Factor is the speed of a Clock with the effect Rate.
 	Factor float64
-	// First limits a Backend fault to the first N requests that each edge sends, and a Calls fault to the first N calls
-	// at each node. Zero means all requests.
+	// First limits the fault to the first N requests. Each edge counts those of a Backend fault by itself, and each node those
+	// of a Calls fault. Zero means all requests.
 	First int64
 	// Status is the HTTP status for the effect Respond.
 	Status int
@@ -130,10 +132,13 @@ func (f Fault) Recorded() bool { return f.Kind == DNS || f.Kind == Endpoints || 
 // IsOutage reports whether the fault affects a user's simulated resources.
 func (f Fault) IsOutage() bool { return slices.Contains(outageKinds, f.Kind) }
 
-// IsTotalOutage reports whether the fault is an outage that leaves every request without a response.
+// IsTotalOutage reports whether the fault cuts off every connection or function call that depends on a resource.
 func (f Fault) IsTotalOutage() bool {
-	return f.IsOutage() && f.Effect == Down && !f.IsPartial()
+	return f.IsOutage() && f.Kind != API && f.Kind != Calls && f.Effect == Down && !f.IsPartial() && f.First == 0
 }
+
+// CountsHits reports whether the fault's hits are all that it has affected. Nothing counts the connections that are dropped.
+func (f Fault) CountsHits() bool { return !f.IsTotalOutage() || !f.Has(Unseen) }
 
 // IsPartial reports whether the fault has a percentage below 100.
 func (f Fault) IsPartial() bool { return f.Percent > 0 && f.Percent < 100 }

@@ -82,9 +82,11 @@ var forms = map[Kind]map[Effect]form{
 	},
 	Certificate: {Expired: badCertificate, WrongName: badCertificate},
 	Backend: {
-		Slow:   {[]argument{howLong, first}, MayFail, noPart, ifShort, Slows, noCall},
-		Refuse: {[]argument{first}, FailsAll, noPart, never, 0, noCall},
-		Cut:    {[]argument{size, first}, MayFail, noPart, never, 0, noLongResponse},
+		Down:    {downArguments, FailsAll, noPart, never, 0, noCall},
+		Slow:    {slowArguments, MayFail, noPart, ifShort, Slows, noCall},
+		Respond: {statusArguments, FailsAll, noPart, never, 0, noCall},
+		Refuse:  {[]argument{first}, FailsAll, noPart, never, 0, noCall},
+		Cut:     {[]argument{size, first}, MayFail, noPart, never, 0, noLongResponse},
 	},
 	DNS: {
 		Down:     {[]argument{perhaps}, noHop, nameServers, never, Simulated | Unseen, noQuery},
@@ -97,6 +99,7 @@ var forms = map[Kind]map[Effect]form{
 	Endpoints: {Late: {[]argument{howLong}, noHop, noPart, never, DelaysChanges, noInterface}},
 	Zone:      linkOutages(Unseen),
 	Region:    {Down: outageForm(Unseen)},
+	API:       serverOutages(0),
 	Endpoint:  serverOutages(Unseen),
 	Target:    serverOutages(Unseen),
 	Function:  serverOutages(0),
@@ -107,9 +110,17 @@ var forms = map[Kind]map[Effect]form{
 		Quotas:   {nil, noHop, noPart, never, 0, noExcess},
 		Throttle: {[]argument{perhaps, first}, noHop, noPart, never, 0, noAWSCall},
 		Respond:  {[]argument{serverError, perhaps, first}, noHop, noPart, never, 0, noAWSCall},
-		Slow:     {[]argument{howLong, jitterBeforeShare, perhaps, first}, noHop, noPart, never, Slows, noAWSCall},
+		Slow:     {slowArguments, noHop, noPart, never, Slows, noAWSCall},
+		Down:     {downArguments, noHop, noPart, never, 0, noAWSCall},
 	},
 }
+
+// These are the arguments of the effects that all faults on requests share.
+var (
+	downArguments   = []argument{perhaps, first}
+	slowArguments   = []argument{howLong, jitterBeforeShare, perhaps, first}
+	statusArguments = []argument{statusCode, perhaps, first}
+)
 
 var (
 	badSnapshots   = form{nil, noHop, itsReceivers, never, Simulated, noSnapshot}
@@ -126,9 +137,11 @@ func linkOutages(traits Trait) map[Effect]form {
 }
 
 func serverOutages(traits Trait) map[Effect]form {
-	effects := linkOutages(traits)
-	effects[Respond] = outageForm(traits, statusCode, perhaps)
-	return effects
+	return map[Effect]form{
+		Down:    outageForm(traits, downArguments...),
+		Slow:    outageForm(traits|Slows, slowArguments...),
+		Respond: outageForm(traits, statusArguments...),
+	}
 }
 
 const (
@@ -193,6 +206,9 @@ func (f Fault) ActsOnRequests() bool { return f.IsOnClientLink() || f.Kind == Ba
 func (f Fault) WhyNoHits() string {
 	if f.IsTotalOutage() {
 		return "no request or connection of the experiment depended on it; postern vpc why shows the resources on a request's path"
+	}
+	if f.First > 0 && f.IsOutage() && f.Kind != Calls {
+		return noRequest + "; first N spares the built-in load and health checks"
 	}
 	return f.form().noHits
 }

@@ -14,13 +14,14 @@ var accountedOtherwise = map[Kind][]Effect{
 	// Outages are hops of the kind "outage".
 	Zone:       {Down, Slow},
 	Region:     {Down},
+	API:        {Down, Slow, Respond},
 	Endpoint:   {Down, Slow, Respond},
 	Target:     {Down, Slow, Respond},
 	Function:   {Down, Slow, Respond},
 	Peering:    {Down, Slow},
 	Attachment: {Down, Slow},
 	// No request to an API calls an operation of AWS through the nodes' API address.
-	Calls: {Quotas, Throttle, Respond, Slow},
+	Calls: {Quotas, Throttle, Respond, Slow, Down},
 	// These faults matter only while they keep a process from running, or from having the current version. The
 	// explanation then lists the process as unchecked.
 	Process:     {Kill, Pause, Loop, Memory},

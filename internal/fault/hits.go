@@ -2,8 +2,9 @@ package fault
 
 import (
 	"slices"
-	"sync/atomic"
 
+	"github.com/posternhq/postern/internal/outage"
+	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -11,7 +12,9 @@ import (
 // such as a delayed packet, a refused connection or a failed write. A fault without hits has tested nothing.
 type counter struct {
 	Leased
-	hits atomic.Int64
+	outage.Count
+	// rule is the result of Fault.Rule.
+	rule *outagev1.Outage
 }
 
 // counters lists the counters of the faults that apply to a link, a disk or a whole process.
@@ -21,7 +24,7 @@ type counters []*counter
 func (list counters) hitIf(applied func(Fault) bool) {
 	for _, c := range list {
 		if applied(c.Fault) {
-			c.hits.Add(1)
+			c.Hit()
 		}
 	}
 }
@@ -40,7 +43,7 @@ const maxEnded = 256
 func (s *Set) countersOf(faults []Leased) counters {
 	var active counters
 	for _, f := range faults {
-		c := &counter{Leased: f}
+		c := &counter{Leased: f, rule: f.Fault.Rule()}
 		if i := slices.IndexFunc(s.counters, func(known *counter) bool { return known.ID == f.ID }); i >= 0 {
 			if s.counters[i].Fault.String() == f.Fault.String() {
 				c = s.counters[i]
@@ -60,7 +63,7 @@ func (s *Set) Hits() map[string]int64 {
 	defer s.mu.Unlock()
 	hits := map[string]int64{}
 	for _, c := range s.counters {
-		if n := c.hits.Load(); n > 0 {
+		if n := c.Hits(); n > 0 {
 			hits[c.ID] = n
 		}
 	}

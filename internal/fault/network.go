@@ -33,6 +33,23 @@ func Network(inner netx.Network, set *Set) netx.Network {
 	return n
 }
 
+// Dialing is like Network, but leaves the connections that the process accepts alone.
+func Dialing(inner netx.Network, set *Set) netx.Network {
+	if set == nil {
+		return inner
+	}
+	return dialing{Network: inner, faulty: Network(inner, set)}
+}
+
+type dialing struct {
+	netx.Network
+	faulty netx.Network
+}
+
+func (d dialing) Dial(ctx context.Context, network, address string, opts ...netx.Option) (net.Conn, error) {
+	return d.faulty.Dial(ctx, network, address, opts...)
+}
+
 type network struct {
 	inner netx.Network
 	set   *Set
@@ -110,7 +127,7 @@ func (n *network) connect(ctx context.Context, to *peer) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, connectPatience, syscall.ETIMEDOUT)
 	defer cancel()
 	if now := n.set.now.Load(); now != nil {
-		now.request(to, true)
+		now.selectFaults(to, true)
 	}
 	for {
 		now := n.set.now.Load()
@@ -157,8 +174,8 @@ func (n *network) Dial(ctx context.Context, network, address string, opts ...net
 	// The host name has been resolved, so check the faults on its numeric address too.
 	if now := n.set.now.Load(); now != nil && to.address != address {
 		number := peer{dialled: to.address}
-		now.request(&number, true)
-		to.over = append(to.over, number.over...)
+		now.selectFaults(&number, true)
+		to.spared = append(to.spared, number.spared...)
 	}
 	if packets, ok := inner.(net.PacketConn); ok && udp {
 		return n.dialled(inner, packets, to), nil

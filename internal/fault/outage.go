@@ -57,20 +57,41 @@ func (f Fault) OutageID() string {
 	return id
 }
 
-// Outage returns the effect of an outage. The caller must add what the outage affects.
-func (f Fault) Outage() *outagev1.Outage {
-	if f.Kind == Calls {
-		// Nodes read the text. Without a share, the outage means nothing to edges, or to the nodes of earlier releases.
-		return &outagev1.Outage{Fault: f.String()}
-	}
+// Rule returns which requests the fault selects, and what it does to them.
+func (f Fault) Rule() *outagev1.Outage {
 	return &outagev1.Outage{
 		Fault:       f.String(),
 		Share:       cmp.Or(f.Percent, 100) / 100,
+		First:       f.First,
 		DelayNanos:  int64(f.Time),
 		JitterNanos: int64(f.Jitter),
 		Status:      uint32(f.Status),
 	}
 }
+
+// Outage returns the form in which the cluster stores an outage. The caller must add what the outage affects.
+func (f Fault) Outage() *outagev1.Outage {
+	if f.Kind == Calls {
+		// Nodes read the text. Without a share, the outage means nothing to edges, or to the nodes of earlier releases.
+		return &outagev1.Outage{Fault: f.String()}
+	}
+	stored := f.Rule()
+	if f.First > 0 {
+		stored.Share = 0
+	}
+	return stored
+}
+
+// NeedsTally reports whether the nodes and edges of releases before 1.6.0, which have no outage.Tally, ignore an outage.
+func (f Fault) NeedsTally() bool {
+	if f.Kind == Calls {
+		return f.Effect == Down
+	}
+	return f.Kind == API || f.First > 0
+}
+
+// IsOfAllAPIs reports whether the fault has the kind API and the target all.
+func (f Fault) IsOfAllAPIs() bool { return f.Kind == API && f.On[0] == all }
 
 // HitOutage counts a request that the outage with this text has affected.
 func (s *Set) HitOutage(text string) {

@@ -107,10 +107,34 @@ func (p *parser) next() string {
 }
 
 func (p *parser) end() error {
-	if word := p.peek(); word != "" {
-		return fmt.Errorf("unexpected %q after %q, which is already complete", word, strings.Join(p.consumed, " "))
+	word := p.peek()
+	if word == "" {
+		return nil
 	}
-	return nil
+	err := fmt.Errorf("unexpected %q after %q, which is already complete", word, strings.Join(p.consumed, " "))
+	if word == first.after && !slices.Contains(p.consumed, word) {
+		return fmt.Errorf("%w; %s", err, onlyRequestFaults("first N"))
+	}
+	return err
+}
+
+func onlyRequestFaults(feature string) string {
+	return feature + " needs a fault on requests: api, endpoint, target, function, backend or calls, as in `api all status 503 first 2`"
+}
+
+// unknownEffect returns the error for an effect that a kind lacks, and names the fault that does what the user wants.
+func unknownEffect(kind Kind, effect Effect) error {
+	err := oneOf("the effect", string(effect), slices.Sorted(maps.Keys(forms[kind])))
+	_, hasStatus := forms[kind][Respond]
+	switch {
+	case effect == Respond:
+		return fmt.Errorf("%w; %s", err, onlyRequestFaults("a status"))
+	case effect == Throttle && hasStatus:
+		return fmt.Errorf("%w; to throttle requests, use status 429", err)
+	case (effect == Refuse || effect == Cut) && hasStatus:
+		return fmt.Errorf("%w; to break connections, use `backend HOST:PORT %s` or `links clients edges cut`", err, effect)
+	}
+	return err
 }
 
 func (p *parser) fault() (f Fault, err error) {
@@ -130,7 +154,7 @@ func (p *parser) fault() (f Fault, err error) {
 	f.Effect = Effect(word)
 	row, ok := effects[f.Effect]
 	if !ok {
-		return f, oneOf("the effect", word, slices.Sorted(maps.Keys(effects)))
+		return f, unknownEffect(f.Kind, f.Effect)
 	}
 	if f.Effect == Quotas && !f.SelectsService(QuotasService) {
 		return f, fmt.Errorf("only %s has quotas; use throttle for %s", QuotasService, f.On)
@@ -160,6 +184,9 @@ func (p *parser) fault() (f Fault, err error) {
 				return f, fmt.Errorf("%s %q: %w", a.name, word, err)
 			}
 		}
+	}
+	if f.First > 0 && f.IsPartial() && f.Kind != Calls {
+		return f, errors.New("use a percentage or first N, not both")
 	}
 	return f, nil
 }
@@ -223,6 +250,7 @@ var examples = map[Kind]string{
 	Endpoints:   "us-west-2a",
 	Zone:        "us-west-2a",
 	Region:      "us-west-2",
+	API:         "orders, orders/prod or all",
 	Endpoint:    "vpce-0123456789abcdef0",
 	Target:      "10.0.1.20",
 	Function:    "orders",

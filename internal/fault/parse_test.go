@@ -30,7 +30,7 @@ func TestParse(t *testing.T) {
 		"certificate edges wrong-name":                   {Kind: Certificate, On: Targets{"edges"}, Effect: WrongName},
 		"backend [::1]:9000 cut 100B":                    {Kind: Backend, Address: "[::1]:9000", Effect: Cut, Bytes: 100},
 		"backend b:80 refuse first 3":                    {Kind: Backend, Address: "b:80", Effect: Refuse, First: 3},
-		"backend b:80 slow 2s first 1":                   {Kind: Backend, Address: "b:80", Effect: Slow, Time: 2 * time.Second, First: 1},
+		"backend b:80 slow 2s first 1":                   {Kind: Backend, Address: "b:80", Effect: Slow, Time: 2 * time.Second, Percent: 100, First: 1},
 		"dns ns2 lag 5m":                                 {Kind: DNS, On: Targets{"ns2"}, Effect: Lag, Time: 5 * time.Minute},
 		"dns a.execute-api.eu-west-1.amazonaws.com lost": {Kind: DNS, On: Targets{"a.execute-api.eu-west-1.amazonaws.com"}, Effect: Lost},
 	} {
@@ -62,8 +62,8 @@ func TestParse(t *testing.T) {
 // An error names the invalid word and the possible alternatives.
 func TestParseErrors(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                         "what is faulty is missing: attachment, backend, calls, certificate, clock, disk, dns, endpoint",
-		"disc n1 hang":             `"disc": must be attachment, backend,`,
+		"":                         "what is faulty is missing: api, attachment, backend, calls, certificate, clock, disk, dns, endpoint",
+		"disc n1 hang":             `"disc": must be api, attachment, backend,`,
 		"disk":                     `the target is missing after "disk", such as leader`,
 		"disk hang":                `the target is missing after "disk"`,
 		"disk n1":                  "the effect is missing: flip, full, hang,",
@@ -83,6 +83,11 @@ func TestParseErrors(t *testing.T) {
 		"clock n1 jump 0s":         "with its direction",
 		"clock n1 rate -1":         "must be a number",
 		"backend 127.0.0.1 refuse": "must be HOST:PORT",
+		"api a down 5% first 2":    "a percentage or first N, not both",
+		"api a throttle":           "use status 429",
+		"api a refuse":             "use `backend HOST:PORT refuse`",
+		"peering p status 503":     "a status needs a fault on requests: api,",
+		"peering p down first 2":   "first N needs a fault on requests: api,",
 		"dns ns9 down":             "must be ns1 to ns4, all",
 		"endpoints west late 1s":   "must be a region such as us-west-2",
 		"process edges of kill":    "the effect is missing", // a node can have this name
@@ -118,7 +123,7 @@ func anyFault(t *rapid.T) Fault {
 		f.On = Targets{"us-west-2a"}
 	case Region:
 		f.On = Targets{"us-gov-east-1"}
-	case Endpoint, Target, Function, Peering, Attachment:
+	case API, Endpoint, Target, Function, Peering, Attachment:
 		f.On = Targets{rapid.SampledFrom([]string{"orders", "vpce-0123456789abcdef0", "10.0.1.5"}).Draw(t, "resource")}
 	default:
 		f.On = targets("on", false)
@@ -139,6 +144,10 @@ func anyFault(t *rapid.T) Fault {
 			f.Status = rapid.IntRange(400, 599).Draw(t, "status")
 			if f.Kind == Calls {
 				f.Status = rapid.SampledFrom([]int{500, 503}).Draw(t, "server error")
+			}
+		case first.name:
+			if f.First = rapid.Int64Range(0, 3).Draw(t, "first"); f.First > 0 && f.Percent > 0 && f.Kind != Calls {
+				f.Percent = 100
 			}
 		case size.name:
 			f.Bytes = rapid.Int64Range(1, 1<<53).Draw(t, "size")

@@ -51,8 +51,8 @@ type state struct {
 	// counters holds the hit counter of each element of faults.
 	counters counters
 	disk     diskFaults
-	// begun counts, by fault ID, the requests since each first-N fault began.
-	begun map[string]*atomic.Int64
+	// hasBackends is true if any fault has the kind Backend.
+	hasBackends bool
 	// changed is closed when this state is replaced.
 	changed chan struct{}
 }
@@ -143,7 +143,7 @@ func (s *Set) replace(faults []Leased) {
 		after = &state{faults: slices.Clone(faults), changed: make(chan struct{})}
 		after.counters = s.countersOf(faults)
 		after.disk = newDiskFaults(after.counters, s.random(s.streams.Add(1)))
-		after.begun = before.counted(faults)
+		after.hasBackends = slices.ContainsFunc(faults, func(f Leased) bool { return f.Fault.Kind == Backend })
 	}
 	s.now.Store(after)
 	adjustClock(before.list(), after.list())

@@ -6,7 +6,9 @@ package outage
 
 import (
 	"context"
+	"io"
 	"math/rand/v2"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -109,6 +111,21 @@ func (l List) OfFunction(arn string) List {
 	})
 }
 
+// AllAPIs is the API of an outage that affects every API.
+const AllAPIs = "*"
+
+// OfAPI returns the outages of an API's stage. If stage is "", it returns those that affect all stages.
+func (l List) OfAPI(id, stage string) List {
+	return l.Where(func(o *outagev1.Outage) bool {
+		return (o.GetApi() == id || o.GetApi() == AllAPIs) && (o.GetStage() == "" || o.GetStage() == stage)
+	})
+}
+
+// WithoutFirst returns the outages for a request that must not use up the first N of a user's client.
+func (l List) WithoutFirst() List {
+	return l.Where(func(o *outagev1.Outage) bool { return o.GetFirst() == 0 })
+}
+
 // Failing returns an outage that fails every request of a caller with a timeout, and an outage that fails only some.
 // Either can be nil.
 func (l List) Failing(timeout time.Duration) (all, some *outagev1.Outage) {
@@ -137,17 +154,15 @@ type Effect struct {
 	Fault string
 }
 
-// Draw decides what the outages do to one request. It calls hit, which may be nil, for each outage that affects it.
-func (l List) Draw(hit func(fault string)) Effect {
+// Draw decides what the outages do to one request, and counts their hits in the tally, which may be nil.
+func (l List) Draw(tally *Tally) Effect {
 	var effect Effect
 	for _, o := range l {
-		if rand.Float64() >= o.GetShare() {
+		// Only one outage can replace the response, and a hit must stand for an effect.
+		if effect.Status != 0 && o.GetStatus() != 0 || !tally.meet(o) {
 			continue
 		}
 		effect.Fault = o.GetFault()
-		if hit != nil {
-			hit(o.GetFault())
-		}
 		switch {
 		case o.GetDelayNanos() > 0:
 			jitter := rand.Int64N(2*o.GetJitterNanos()+1) - o.GetJitterNanos()
@@ -189,3 +204,15 @@ func (e Effect) WaitDuring(ctx context.Context, current func() List) bool {
 
 // Body is the body of a response whose status an outage has chosen.
 const Body = `{"message":"Postern injected this response"}`
+
+// Response returns the response whose status an outage has chosen.
+func Response(status int) *http.Response {
+	return &http.Response{
+		StatusCode:    status,
+		ProtoMajor:    1,
+		ProtoMinor:    1,
+		Header:        http.Header{"Content-Type": {"application/json"}},
+		Body:          io.NopCloser(strings.NewReader(Body)),
+		ContentLength: int64(len(Body)),
+	}
+}

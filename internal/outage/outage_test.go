@@ -34,7 +34,7 @@ func TestDraw(t *testing.T) {
 	hits := map[string]int{}
 	replaced := 0
 	for range draws {
-		effect := outages.Draw(func(fault string) { hits[fault]++ })
+		effect := outages.Draw(NewTally("", func(fault string) { hits[fault]++ }))
 		if effect.Delay < time.Second/2 || effect.Delay > 3*time.Second/2 || effect.Dropped {
 			t.Fatalf("Draw() = %+v, want a delay of 0.5 s to 1.5 s", effect)
 		}

@@ -18,9 +18,11 @@ type Held struct {
 	Left time.Duration
 	// Renewed means that a command renews the fault as long as it runs.
 	Renewed bool
-	// Hits is the number of operations that the fault has affected. It can be up to fault.Renew old while the
-	// fault is active, and lacks the last hits in a process that was killed.
+	// Hits is the number of operations that the fault has affected. It lacks the last hits in a process that
+	// was killed or does not respond.
 	Hits int64
+	// IsUncounted is true if nothing has counted the hits.
+	IsUncounted bool
 }
 
 type heldJSON struct {
@@ -28,19 +30,30 @@ type heldJSON struct {
 	Fault   fault.Fault `json:"fault"`
 	LeftMS  int64       `json:"left_ms,omitempty"`
 	Renewed bool        `json:"renewed,omitempty"`
-	Hits    int64       `json:"hits,omitempty"`
+	Hits    *int64      `json:"hits,omitempty"`
 }
 
 // MarshalJSON implements json.Marshaler.
 func (h Held) MarshalJSON() ([]byte, error) {
-	return json.Marshal(heldJSON{h.ID, h.Fault, h.Left.Milliseconds(), h.Renewed, h.Hits})
+	return json.Marshal(heldJSON{h.ID, h.Fault, h.Left.Milliseconds(), h.Renewed, h.KnownHits()})
+}
+
+// KnownHits returns nil in place of a zero that does not prove that the fault has missed.
+func (h Held) KnownHits() *int64 {
+	if h.Hits == 0 && (h.IsUncounted || !h.Fault.CountsHits()) {
+		return nil
+	}
+	return &h.Hits
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (h *Held) UnmarshalJSON(text []byte) error {
 	var v heldJSON
 	err := json.Unmarshal(text, &v)
-	*h = Held{v.ID, v.Fault, time.Duration(v.LeftMS) * time.Millisecond, v.Renewed, v.Hits}
+	*h = Held{ID: v.ID, Fault: v.Fault, Left: time.Duration(v.LeftMS) * time.Millisecond, Renewed: v.Renewed}
+	if v.Hits != nil {
+		h.Hits = *v.Hits
+	}
 	return err
 }
 

@@ -34,6 +34,7 @@ var faults = []*fault{
 	{name: "new interfaces are late", impose: record(&adminv1.SetDnsFaultRequest{Kind: "eni-late", LagMs: 500}), rounds: 2},
 	{name: zoneIsDown, impose: record(&adminv1.SetDnsFaultRequest{Outage: "zone " + region + "b down"}), rounds: 2, isOutage: true},
 	{name: regionIsDown, impose: record(&adminv1.SetDnsFaultRequest{Outage: "region " + region + " down"}), rounds: 1, isOutage: true},
+	{name: "all APIs fail", impose: inject("api all status 503"), requests: toEdges},
 	{name: "clients cannot reach the DNS server", impose: inject("links clients dns cut"), requests: append(toEdges, plainRequest().to("server"))},
 	{name: "clients cannot reach one edge", impose: inject("links clients edge1 cut"), requests: toEdges},
 	{name: "clients cannot reach the edges", impose: inject("links clients edges cut"), requests: append(toEdges, plainRequest().to("ALB"))},

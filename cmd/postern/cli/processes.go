@@ -50,7 +50,7 @@ func Misused(err error) error {
 
 // PrintFaults prints the active faults of a cluster that `postern cluster` runs.
 func PrintFaults(g *Globals, faults []supervision.Held) {
-	rows := [][]string{{"FAULT", "ID", "LEFT"}}
+	rows := [][]string{{"FAULT", "ID", "LEFT", "HITS"}}
 	for _, f := range faults {
 		left := "until cleared"
 		if f.Renewed {
@@ -58,7 +58,18 @@ func PrintFaults(g *Globals, faults []supervision.Held) {
 		} else if f.Left > 0 {
 			left = f.Left.Round(time.Second).String()
 		}
-		rows = append(rows, []string{f.Fault.String(), f.ID, left})
+		rows = append(rows, []string{f.Fault.String(), f.ID, left, HitsCell(f.KnownHits(), false)})
 	}
 	Table(g.Stdout, rows)
+}
+
+// HitsCell formats the hits of a fault for a table. hits is nil if they are not counted.
+func HitsCell(hits *int64, isIncomplete bool) string {
+	switch {
+	case hits == nil:
+		return "-"
+	case isIncomplete:
+		return fmt.Sprint("at least ", *hits)
+	}
+	return fmt.Sprint(*hits)
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/controlplane/faults"
 	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/sched"
@@ -26,41 +27,41 @@ type addCmd struct {
 
 // Help is shown by `postern fault add --help`.
 func (addCmd) Help() string {
-	return `The fault lasts until you press Ctrl-C, for the time of --for, or while the program after -- runs.
+	return `The fault lasts until you press Ctrl-C, for the time of --for, or while the program after -- runs. The last line then
+counts the fault's hits.
 
 Examples:
+  postern fault add api orders status 503 first 2 -- pytest
+  postern fault add api orders/prod slow 2s 10% --for 1m
   postern fault add zone us-west-2a down -- ./my-test.sh
-  postern fault add function orders status 503 10% --for 1m
   postern fault add calls apigateway quotas -- ./deploy.sh
-  postern fault add calls apigateway:CreateDeployment throttle first 2
   postern fault add snapshots edges late 10s 5s -- ./deploy.sh
   postern fault add dns ns3 lag 5m
-  postern fault add dns ns2 down --for 10m
-  postern fault add endpoints us-west-2a late 30s -- ./my-test.sh
-  postern fault add link n1 n2 cut
   postern fault add links clients edge1 loss 10% --for 30s
-  postern fault add disk leader hang -- ./my-test.sh
   postern fault add clock n1 jump +1h
-  postern fault add backend 127.0.0.1:9000 slow 2s
   postern fault add backend 127.0.0.1:9000 refuse first 3
 
-These faults work on any cluster. The first seven are outages of your own resources: a resource that is down sends no
-response, and Postern's processes keep running.
+Faults on requests share three effects: status CODE, slow TIME [JITTER], and down, which sends no response.
+A PERCENT or first N may follow each of them.
+
+  api NAME            NAME is an API, API/STAGE, or all
+  endpoint ID
+  target ID           ID is the instance or the address of a load balancer's target
+  function NAME
+  calls WHAT          also quotas | throttle [PERCENT] [first N]; CODE is 500 or 503
+  backend HOST:PORT   also refuse [first N] | cut SIZE [first N]; needs postern dev or postern cluster up
+
+These faults work on any cluster too:
 
   zone ZONE           down [PERCENT] | slow TIME [JITTER] [PERCENT]
   region REGION       down
-  endpoint ID         down [PERCENT] | slow TIME [JITTER] [PERCENT] | status CODE [PERCENT]
-  target ID           as for an endpoint; ID is the instance or the address of a load balancer's target
-  function NAME       as for an endpoint
-  peering ID          down [PERCENT] | slow TIME [JITTER] [PERCENT]
-  attachment ID       as for a peering connection; ID is the attachment of a VPC to a transit gateway
+  peering ID          as for a zone
+  attachment ID       as for a zone; ID is the attachment of a VPC to a transit gateway
   dns NAME            down [PERCENT] | servfail [PERCENT] | slow TIME [PERCENT] | lag TIME | lost | reorder
   endpoints WHERE     late TIME
-  calls WHAT          quotas | throttle [PERCENT] [first N] | status 500 or 503 [PERCENT] [first N] |
-                      slow TIME [JITTER] [PERCENT] [first N]
 
 WHAT selects calls of the AWS API: all, a service such as ec2, or an operation such as apigateway:DeleteRestApi. With quotas,
-API Gateway's published rates apply. Each node counts first N by itself, and postern's own commands are spared.
+API Gateway's published rates apply. Each node counts first N for calls by itself, as each edge does for a backend.
 For dns, NAME is a name server (ns1 to ns4), a DNS name, a wildcard such as *.example.com, a name at one name server such as
 api.example.com@ns3, or all. While the fault is active, name servers do not answer (down), answer SERVFAIL, or answer
 late (slow). Changes committed during the fault arrive late (lag), never (lost) or out of order (reorder), even
@@ -79,7 +80,6 @@ The remaining faults require a cluster that was started with postern cluster up:
   clock WHO           jump +TIME or -TIME | rate FACTOR
   snapshots WHO       corrupt | unsigned | uncompilable | old | late TIME [JITTER]
   certificate WHO     expired | wrong-name
-  backend HOST:PORT   slow TIME [first N] | refuse [first N] | cut SIZE [first N]
 
 WHO, FROM and TO are names or roles, separated by commas: n1, edge2, dns1, leader, follower, followers, majority,
 minority, nodes, edges, dns, all, edges of n2, az a. A link can also end at an address outside the cluster, or at
@@ -88,12 +88,9 @@ own processes: to lose your resources in a zone, use zone.
 
 The loop fault kills the process every TIME, and the memory fault kills it whenever it uses more than SIZE; the
 process restarts each time. Late snapshots arrive after TIME, plus or minus up to JITTER.
-With first N, only the first N requests of each edge fail, which tests whether your client
-retries. The rate of a link is in bytes per second. TCP hides some effects: lost packets arrive late, nothing arrives
-twice or out of order, and corruption breaks the TLS connection. With reset, that percentage of the messages resets its
-TCP connection instead of arriving, but new connections are accepted.
+The rate of a link is in bytes per second.
 
-On a cluster that was not started with postern cluster up, --for is measured on the DNS clock, except for outages and calls.
+On a cluster that was not started with postern cluster up, --for is measured on the DNS clock for dns and endpoints.
 If this command is killed there, the fault stays until postern fault clear.`
 }
 
@@ -155,13 +152,13 @@ func (c *addCmd) Run(ctx context.Context, g *cli.Globals) error {
 	var added supervision.Held
 	var held lasting
 	switch {
-	case !supervised && wanted.Recorded():
+	case !supervised && (wanted.Recorded() || wanted.Kind == fault.Backend):
 		control, closeConn, err := c.control()
 		if err != nil {
 			return err
 		}
 		defer closeConn()
-		if added, held, err = c.record(ctx, control, wanted); err != nil {
+		if added, held, err = c.record(ctx, g, control, wanted); err != nil {
 			return err
 		}
 	case !supervised:
@@ -191,21 +188,26 @@ func (c *addCmd) Run(ctx context.Context, g *cli.Globals) error {
 		return nil
 	case len(command) > 0:
 		say(g.Stderr, "until "+command[0]+" exits")
-		return held.during(ctx, func(ctx context.Context) error {
+		last, err := held.during(ctx, func(ctx context.Context) error {
 			if wanted.Kind == fault.Calls {
 				defer c.reportCalls(ctx, g, wanted)
 			}
 			return cli.RunProgram(g, command)
 		})
+		if wanted.Kind != fault.Calls {
+			reportHits(g, added.Fault, last)
+		}
+		return err
 	}
 	say(g.Stdout, "until Ctrl-C")
-	return held.during(ctx, func(ctx context.Context) error { <-ctx.Done(); return nil })
+	_, err = held.during(ctx, func(ctx context.Context) error { <-ctx.Done(); return nil })
+	return err
 }
 
 // lasting is an injected fault that can be kept active while a function runs.
 type lasting interface {
-	// during keeps the fault active while do runs, and then ends it.
-	during(ctx context.Context, do func(context.Context) error) error
+	// during keeps the fault active while do runs, and then ends it. The result has the fault's hits, if they are known.
+	during(ctx context.Context, do func(context.Context) error) (faults.Active, error)
 }
 
 // impose asks a supervisor to inject a fault.
@@ -233,7 +235,7 @@ type holder struct {
 }
 
 // during renews the fault while do runs. The context of do ends when the fault does.
-func (h holder) during(ctx context.Context, do func(context.Context) error) error {
+func (h holder) during(ctx context.Context, do func(context.Context) error) (last faults.Active, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	renewed := make(chan struct{})
 	go func() {
@@ -252,16 +254,19 @@ func (h holder) during(ctx context.Context, do func(context.Context) error) erro
 			}
 		}
 	}()
-	err := do(ctx)
+	err = do(ctx)
 	early := context.Cause(ctx)
 	cancel(nil)
 	<-renewed
 	if early != nil && !errors.Is(early, context.Canceled) {
-		return errors.Join(early, err)
+		return last, errors.Join(early, err)
 	}
 	// Do not wait longer than the lease, after which an unresponsive process ends the fault itself.
 	ending, stop := context.WithTimeout(context.WithoutCancel(ctx), fault.Lease)
 	defer stop()
-	_, clearErr := h.client.ClearFaults(ending, supervision.Unwanted{IDs: []string{h.fault.ID}})
-	return errors.Join(err, clearErr)
+	cleared, clearErr := h.client.ClearFaults(ending, supervision.Unwanted{IDs: []string{h.fault.ID}})
+	for _, f := range cleared.Cleared {
+		last = faults.Active{Hits: f.KnownHits(), HitsIncomplete: len(cleared.Silent) > 0}
+	}
+	return last, errors.Join(err, clearErr)
 }

@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,10 +40,7 @@ func (c *addCmd) reportCalls(ctx context.Context, g *cli.Globals, f fault.Fault)
 }
 
 func describeCalls(f fault.Fault, counts *adminv1.ListDnsFaultsResponse) string {
-	verb := "refused"
-	if f.Effect == fault.Slow {
-		verb = "delayed"
-	}
+	verb := cmp.Or(map[fault.Effect]string{fault.Slow: "delayed", fault.Down: "dropped"}[f.Effect], "refused")
 	total := 0
 	var operations []string
 	for _, name := range slices.Sorted(maps.Keys(counts.GetAffectedCalls())) {

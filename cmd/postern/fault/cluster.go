@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/controlplane/faults"
 	"github.com/posternhq/postern/deploy/processes"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
@@ -51,16 +52,16 @@ func isSupervisorID(id string) bool { return strings.Trim(id, "0123456789") == "
 
 // foreignFaults returns the faults of a supervisor whose directory this command has not found, for example because the
 // cluster runs in a container.
-func (c *cluster) foreignFaults(ctx context.Context) []recorded {
+func (c *cluster) foreignFaults(ctx context.Context) []faults.Active {
 	client := c.client()
 	// A cluster with a supervisor uses neither TLS nor authentication, so it does not refuse this request.
 	if !strings.HasPrefix(client.API[0], "http:") {
 		return nil
 	}
 	page, err := client.Get(ctx, "/_postern/faults")
-	var listed struct{ Faults []recorded }
+	var listed struct{ Faults []faults.Active }
 	if err != nil || json.Unmarshal(page, &listed) != nil {
 		return nil
 	}
-	return slices.DeleteFunc(listed.Faults, func(f recorded) bool { return !isSupervisorID(f.ID) })
+	return slices.DeleteFunc(listed.Faults, func(f faults.Active) bool { return !isSupervisorID(f.ID) })
 }

@@ -5,17 +5,17 @@ package fault
 // Commands are the commands `postern fault …`.
 type Commands struct {
 	Add   addCmd   `cmd:"" help:"Inject a fault until Ctrl-C, for a given time, or while a program runs."`
-	List  listCmd  `cmd:"" default:"withargs" help:"List the active faults."`
+	List  listCmd  `cmd:"" default:"withargs" help:"List the active faults and their hits."`
 	Clear clearCmd `cmd:"" help:"Clear faults, and confirm that they are gone."`
 }
 
 // Help is shown by `postern fault --help`.
 func (Commands) Help() string {
-	return `Injects outages of zones, regions and your resources, and faults of name servers, into any cluster. Faults of links, disks, processes, clocks,
-snapshots, certificates and backends require a cluster that ` + "`postern cluster up`" + ` has started. On such a cluster, a fault is cleared automatically when the command that holds it exits or is killed.
+	return `Injects outages of APIs, zones, regions and your resources, and faults of name servers, into any cluster. Faults of links, disks, processes, clocks,
+snapshots and certificates require a cluster that ` + "`postern cluster up`" + ` has started. On such a cluster, a fault is cleared automatically when the command that holds it exits or is killed.
 
 Examples:
-  postern fault add zone us-west-2a down
+  postern fault add api orders status 503 first 2
   postern fault add dns ns3 lag 5m
   postern fault add link leader followers delay 100ms 20ms
   postern fault list

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/controlplane/faults"
 	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/supervision"
@@ -75,7 +76,8 @@ func (c *listCmd) otherFaults(ctx context.Context, known []supervision.Held) (ot
 				left = fault.RemainingMS(r, current.GetDns())
 			}
 		}
-		others = append(others, supervision.Held{ID: r.GetId(), Fault: f, Left: time.Duration(left) * time.Millisecond})
+		lasts := time.Duration(left) * time.Millisecond
+		others = append(others, supervision.Held{ID: r.GetId(), Fault: f, Left: lasts, IsUncounted: true})
 	}
 	return others
 }
@@ -133,7 +135,7 @@ func (c *clearCmd) Run(ctx context.Context, g *cli.Globals) error {
 	cleared.Cleared = append(cleared.Cleared, revived.Cleared...)
 	// Also clear the DNS and endpoint faults that the control plane still stores. They were set without the
 	// supervisor, or by a supervisor that was killed.
-	var records []recorded
+	var records []faults.Active
 	if len(c.IDs) == 0 {
 		asking, stop := context.WithTimeout(ctx, endPatience)
 		defer stop()
@@ -145,9 +147,9 @@ func (c *clearCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if g.Output == "json" {
 		cli.JSON(g.Stdout, struct {
 			supervision.Cleared
-			Records   []recorded `json:"records,omitempty"`
-			Resumed   []string   `json:"resumed,omitempty"`
-			Restarted []string   `json:"restarted,omitempty"`
+			Records   []faults.Active `json:"records,omitempty"`
+			Resumed   []string        `json:"resumed,omitempty"`
+			Restarted []string        `json:"restarted,omitempty"`
 		}{cleared, records, revived.Resumed, revived.Restarted})
 	} else {
 		printRevived(g, revived)

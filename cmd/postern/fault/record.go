@@ -12,55 +12,57 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/controlplane/faults"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/supervision"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// record is an active DNS or endpoint fault that is stored in the control plane. Clusters without a
-// supervisor process support only such faults.
+// record is an active fault that a node has accepted. Clusters without a supervisor process support only such faults.
 type record struct {
 	client adminv1.AdminClient
-	id     string
+	added  faults.Active
 }
 
-// record injects a DNS or endpoint fault by storing it in the control plane. The fault lasts for --for,
-// measured on the DNS clock, or else until it is cleared.
-func (c *addCmd) record(ctx context.Context, client adminv1.AdminClient, wanted fault.Fault) (supervision.Held, lasting, error) {
-	request := fault.Record(wanted)
+// record injects a fault through a node. The fault lasts for --for, or else until it is cleared.
+func (c *addCmd) record(
+	ctx context.Context, g *cli.Globals, client adminv1.AdminClient, wanted fault.Fault,
+) (supervision.Held, lasting, error) {
 	held := supervision.Held{Fault: wanted, Renewed: c.For == nil}
 	if c.For != nil {
-		held.Left, request.DurationMs = *c.For, c.For.Milliseconds()
+		held.Left = *c.For
 	}
-	answer, err := client.SetDnsFault(ctx, request)
+	added, err := faults.Cluster{Admin: client}.Add(ctx, wanted, held.Left)
 	if err != nil {
 		return held, nil, err
 	}
-	held.ID = answer.GetFault().GetId()
-	return held, record{client, held.ID}, nil
+	if added.CountsSeparately {
+		cli.Fprintf(g.Stderr, "note: on this cluster, each edge counts the first %d by itself\n", wanted.First)
+	}
+	held.ID = added.Fault.ID
+	return held, record{client, added.Fault}, nil
 }
 
 // endPatience is the timeout for clearing stored faults in the control plane before a command exits.
 const endPatience = 10 * time.Second
 
-func (r record) during(ctx context.Context, do func(context.Context) error) error {
-	err := do(ctx)
+func (r record) during(ctx context.Context, do func(context.Context) error) (last faults.Active, err error) {
+	err = do(ctx)
 	ending, stop := context.WithTimeout(context.WithoutCancel(ctx), endPatience)
 	defer stop()
-	_, ended := r.client.ClearDnsFaults(ending, &adminv1.ClearDnsFaultsRequest{Ids: []string{r.id}})
+	// After an error, the hits are unknown.
+	active, _ := faults.Cluster{Admin: r.client, CountsHits: true}.List(ending)
+	if i := slices.IndexFunc(active, func(a faults.Active) bool { return a.ID == r.added.ID && a.Fault == r.added.Fault }); i >= 0 {
+		last = active[i]
+	}
+	ending, stop = context.WithTimeout(context.WithoutCancel(ctx), endPatience)
+	defer stop()
+	_, ended := r.client.ClearDnsFaults(ending, &adminv1.ClearDnsFaultsRequest{Ids: []string{r.added.ID}})
 	// NotFound means that the fault was already cleared.
 	if ended != nil && status.Code(ended) != codes.NotFound {
-		err = errors.Join(err, fmt.Errorf("the fault is still in force; `postern fault clear %s` clears it: %w", r.id, ended))
+		err = errors.Join(err, fmt.Errorf("the fault is still in force; `postern fault clear %s` clears it: %w", r.added.ID, ended))
 	}
-	return err
-}
-
-// recorded is the output form of a fault that is stored in the control plane.
-type recorded struct {
-	ID    string `json:"id"`
-	Fault string `json:"fault"`
-	// LeftMS is the fault's remaining time in milliseconds, on the simulated DNS clock.
-	LeftMS int64 `json:"left_ms,omitempty"`
+	return last, err
 }
 
 // records lists the faults that are stored in the control plane. It is used for clusters without a
@@ -71,32 +73,28 @@ func (c *listCmd) records(ctx context.Context, g *cli.Globals) error {
 		return err
 	}
 	defer closeConn()
-	answer, err := client.Status(ctx, &adminv1.StatusRequest{})
+	active, err := faults.Cluster{Admin: client, CountsHits: true}.List(ctx)
 	if err != nil {
 		return err
 	}
-	faults := []recorded{}
-	for _, f := range answer.GetDns().GetFaults() {
-		faults = append(faults, recorded{ID: f.GetId(), Fault: fault.Words(f), LeftMS: fault.RemainingMS(f, answer.GetDns())})
-	}
 	for _, f := range c.foreignFaults(ctx) {
-		if !slices.ContainsFunc(faults, func(stored recorded) bool { return stored.Fault == f.Fault }) {
-			faults = append(faults, f)
+		if !slices.ContainsFunc(active, func(stored faults.Active) bool { return stored.Fault == f.Fault }) {
+			active = append(active, f)
 		}
 	}
 	switch {
 	case g.Output == "json":
-		cli.JSON(g.Stdout, map[string]any{"faults": faults})
-	case len(faults) == 0:
+		cli.JSON(g.Stdout, map[string]any{"faults": active})
+	case len(active) == 0:
 		cli.Fprintln(g.Stdout, "no faults")
 	default:
-		rows := [][]string{{"FAULT", "ID", "LEFT"}}
-		for _, f := range faults {
+		rows := [][]string{{"FAULT", "ID", "LEFT", "HITS"}}
+		for _, f := range active {
 			left := "until cleared"
 			if f.LeftMS > 0 {
 				left = (time.Duration(f.LeftMS) * time.Millisecond).Round(time.Second).String()
 			}
-			rows = append(rows, []string{f.Fault, f.ID, left})
+			rows = append(rows, []string{f.Fault, f.ID, left, cli.HitsCell(f.Hits, f.HitsIncomplete)})
 		}
 		cli.Table(g.Stdout, rows)
 	}
@@ -131,16 +129,16 @@ func (c *clearCmd) records(ctx context.Context, g *cli.Globals) error {
 }
 
 // clearRecords ends faults that the control plane has recorded. Without ids, it ends all of them.
-func (c *clearCmd) clearRecords(ctx context.Context) ([]recorded, error) {
+func (c *clearCmd) clearRecords(ctx context.Context) ([]faults.Active, error) {
 	client, closeConn, err := c.control()
 	if err != nil {
 		return nil, err
 	}
 	defer closeConn()
 	answer, err := client.ClearDnsFaults(ctx, &adminv1.ClearDnsFaultsRequest{Ids: c.IDs, All: len(c.IDs) == 0})
-	cleared := []recorded{}
+	cleared := []faults.Active{}
 	for _, f := range answer.GetCleared() {
-		cleared = append(cleared, recorded{ID: f.GetId(), Fault: fault.Words(f)})
+		cleared = append(cleared, faults.Active{ID: f.GetId(), Fault: fault.Words(f)})
 	}
 	return cleared, err
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/deploy/local"
 	"github.com/posternhq/postern/deploy/setup"
+	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/heap"
 	"github.com/posternhq/postern/internal/tracing"
 )
@@ -143,6 +144,7 @@ func (c *Dev) Run(ctx context.Context, g *cli.Globals) error {
 		AuthorityPort: c.DNSPort, Notify: c.Notify, Transfer: c.AllowTransfer, Resolvers: c.Resolvers, EdgePort: c.EdgePort,
 		Settings: settings, DefaultProfile: "fast",
 		DrainTimeout: c.DrainTimeout,
+		Faults:       &fault.Local{},
 		APILog:       apiLog, OtherServices: c.OtherServices,
 		Logger: g.Logger(slog.LevelWarn),
 	})

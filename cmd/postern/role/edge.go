@@ -138,6 +138,7 @@ func (c *Edge) Run(ctx context.Context, g *cli.Globals) error {
 		Credentials:      lambda.Environment(),
 		Network:          network,
 		Faults:           faults,
+		SharedDir:        c.sharedDir(),
 		MaxStaleness:     c.MaxStaleness,
 		DrainTimeout:     c.DrainTimeout,
 		TrustedProxies:   trusted,

@@ -62,6 +62,14 @@ func (f *flags) faults() (*fault.Set, netx.Network) {
 	return set, fault.Network(netx.Host(), set)
 }
 
+// sharedDir returns the data directory if all processes of the cluster have it, as those of a supervisor do. Otherwise it returns "".
+func (f *flags) sharedDir() string {
+	if f.Secret == "" {
+		return ""
+	}
+	return f.Data
+}
+
 // faultsHandler returns the HTTP handler through which the supervisor process of `postern cluster up`
 // injects and clears faults in this process. It returns nil if there is no fault set.
 func (f *flags) faultsHandler(set *fault.Set) (http.Handler, error) {

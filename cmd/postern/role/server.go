@@ -203,6 +203,7 @@ func (c *Server) Run(ctx context.Context, g *cli.Globals) error {
 		KeyDir:        cmp.Or(c.Keys, filepath.Join(c.Data, "pki")),
 		Network:       network,
 		Faults:        faults,
+		SharedDir:     c.sharedDir(),
 		Bootstrap:     voters,
 		Join:          c.Join,
 		Settings:      settings,

@@ -376,7 +376,12 @@ func (g *Gateway) serveAWS(w http.ResponseWriter, r *http.Request) {
 	}
 	g.carryCall(r, c, to)
 	g.dropIfRegionIsLost(r, c, to)
-	c.mayMeetFaults = g.mayMeetFaults(r, c, to)
+	if c.mayMeetFaults = g.mayMeetFaults(r, c, to); c.mayMeetFaults {
+		delaying := g.newDelayingWriter(w, r, c)
+		// A handler need not write anything.
+		defer delaying.wait()
+		w = delaying
+	}
 	switch to.kind {
 	case toOwnService:
 		if operation := g.sharedOperation(r, c); operation != "" {

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -25,30 +26,63 @@ func (g *Gateway) mayMeetFaults(r *http.Request, c *callInfo, to destination) bo
 	return !strings.HasPrefix(c.userAgent, requestfeed.LoadAgent) || r.Header.Get(requestfeed.MeasuredHeader) != ""
 }
 
-// meetFaults delays an authenticated call as the faults demand, and returns the error that replaces the call, or nil. A request
+// meetFaults applies the faults to an authenticated call, and returns the error that replaces the call, or nil. A request
 // that both Postern and another server handle meets the faults once.
 func (g *Gateway) meetFaults(r *http.Request, c *callInfo, call callfault.Call) *apierr.Error {
-	const pollInterval = 100 * time.Millisecond
 	if !c.mayMeetFaults {
-		return c.injected
+		return c.injected.Refusal
 	}
 	c.mayMeetFaults = false
 	call.Account = g.accountOf(c)
 	call.Region = c.region
 	call.IsLoad = strings.HasPrefix(c.userAgent, requestfeed.LoadAgent)
-	var delay time.Duration
-	delay, c.injected = g.callFaults.Meet(call, time.Now())
-	for end := time.Now().Add(delay); time.Now().Before(end) && !g.stopping(); {
-		if !sched.Sleep(r.Context(), min(time.Until(end), pollInterval)) {
-			break
-		}
+	c.injected = g.callFaults.Meet(call, time.Now())
+	if c.injected.DroppedBy != "" {
+		g.dropDuring(r, c.injected.DroppedBy)
 	}
-	return c.injected
+	// AWS does not recognize an SDK's retry, so a call that times out can take effect twice. The built-in load relies on
+	// the recognition to check the cluster.
+	if c.injected.Delay > 0 && !call.IsLoad {
+		c.invocation = ""
+	}
+	return c.injected.Refusal
 }
+
+// delayingWriter postpones the start of a response by the delay of the faults that its call has met.
+type delayingWriter struct {
+	http.ResponseWriter
+	wait func()
+}
+
+func (g *Gateway) newDelayingWriter(w http.ResponseWriter, r *http.Request, c *callInfo) delayingWriter {
+	const pollInterval = 100 * time.Millisecond
+	return delayingWriter{w, sync.OnceFunc(func() {
+		for end := time.Now().Add(c.injected.Delay); time.Now().Before(end) && !g.stopping(); {
+			if !sched.Sleep(r.Context(), min(time.Until(end), pollInterval)) {
+				return
+			}
+		}
+	})}
+}
+
+func (w delayingWriter) WriteHeader(status int) {
+	if status >= http.StatusOK {
+		w.wait()
+	}
+	w.ResponseWriter.WriteHeader(status)
+}
+
+func (w delayingWriter) Write(p []byte) (int, error) {
+	w.wait()
+	return w.ResponseWriter.Write(p)
+}
+
+// Unwrap lets http.ResponseController reach the connection.
+func (w delayingWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // isRefusedByFault is like meetFaults for S3 and for the services of other servers, and writes the error.
 func (g *Gateway) isRefusedByFault(w http.ResponseWriter, r *http.Request, c *callInfo) bool {
-	if !c.mayMeetFaults && c.injected == nil {
+	if !c.mayMeetFaults && c.injected.Refusal == nil {
 		return false
 	}
 	known := identifyForeignCall(r, c, r.URL.Query())

@@ -92,8 +92,13 @@ func (g *Gateway) dropIfRegionIsLost(r *http.Request, c *callInfo, to destinatio
 		return
 	}
 	g.logger.Info("a call gets no response, because its region is down", "service", c.service, "fault", effect.Fault)
+	g.dropDuring(r, effect.Fault)
+}
+
+// dropDuring is like dropWhile, for as long as the outage with a text is in force.
+func (g *Gateway) dropDuring(r *http.Request, fault string) {
 	g.dropWhile(r, func() bool {
-		return slices.ContainsFunc(g.outages(), func(o *outagev1.Outage) bool { return o.GetFault() == effect.Fault })
+		return slices.ContainsFunc(g.outages(), func(o *outagev1.Outage) bool { return o.GetFault() == fault })
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/callfault"
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/internal/tracing"
 )
@@ -35,9 +36,9 @@ type callInfo struct {
 
 	// action is the parameter Action of a query protocol, once the body has been read.
 	action string
-	// mayMeetFaults is true until the call has met the faults, if there are any. injected is their error, or nil.
+	// mayMeetFaults is true until the call has met the faults, if there are any. injected is their result.
 	mayMeetFaults bool
-	injected      *apierr.Error
+	injected      callfault.Result
 	// failure is the error with which Postern has responded, or nil.
 	failure *apierr.Error
 }

@@ -15,7 +15,7 @@ import (
 const confirmPatience = 10 * time.Second
 
 func (c call) faults() faults.Cluster {
-	return faults.Cluster{Admin: c.admin, Supervisor: c.Supervisor, Patience: confirmPatience}
+	return faults.Cluster{Admin: c.admin, Supervisor: c.Supervisor, Patience: confirmPatience, CountsHits: true}
 }
 
 // listFaults is `postern fault list`.

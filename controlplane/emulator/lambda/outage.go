@@ -19,7 +19,7 @@ func (s *server) sufferOutages(ctx context.Context, v *state.View, arn, invocati
 	if invocationType == "DryRun" || envelope.IsFunctionURL(ctx) {
 		return nil, nil
 	}
-	effect := reach.FunctionOutages(v, arn).Draw(nil)
+	effect := reach.FunctionOutages(v, arn).Draw(s.cfg.Tally)
 	switch {
 	case invocationType == "Event":
 		if effect.Dropped || effect.Status != 0 {

@@ -19,6 +19,9 @@ func (f Finder) Refusal(d *edgev1.Decision) []string {
 	}
 	api := f.find(statev1.Type_TYPE_REST_API, d.GetApiId())
 	switch {
+	case d.GetResult() == "outage":
+		// The request was stopped before the edge looked for its method.
+		return nil
 	case api == nil:
 		return f.policies(d, nil)
 	case isPrivate(api.GetRestApi()) != (d.GetEndpoint() != ""):

@@ -29,6 +29,7 @@ import (
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dnsprop/propagation"
 	"github.com/posternhq/postern/internal/display/condition"
+	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/sched"
@@ -93,6 +94,8 @@ type Config struct {
 	Flows *flow.Record
 	// CallFaults counts the calls that faults have affected at this node. It may be nil.
 	CallFaults *callfault.Injector
+	// LocalFaults is nil unless the whole cluster runs in this process.
+	LocalFaults *fault.Local
 	// AllowReset permits the Reset operation, which deletes all resources. It is set only with --auth=none.
 	AllowReset bool
 	// LoadExisting implements the operation of that name. It is set only with --auth=none.

@@ -17,7 +17,7 @@ func (a *server) addAffectedCalls(ctx context.Context, req *adminv1.ListDnsFault
 	if req.GetLocal() {
 		return
 	}
-	for _, other := range a.listFaultsAtOtherNodes(ctx, req.GetCallsOf()) {
+	for _, other := range a.listFaultsAtOtherNodes(ctx, &adminv1.ListDnsFaultsRequest{CallsOf: req.GetCallsOf(), Local: true}) {
 		response.Incomplete = response.GetIncomplete() || other == nil || other.GetIncomplete()
 		for operation, count := range other.GetAffectedCalls() {
 			response.AffectedCalls[operation] += count
@@ -26,7 +26,7 @@ func (a *server) addAffectedCalls(ctx context.Context, req *adminv1.ListDnsFault
 }
 
 // listFaultsAtOtherNodes returns nil for a node that does not respond. The others have caught up with the leader by then.
-func (a *server) listFaultsAtOtherNodes(ctx context.Context, callsOf string) []*adminv1.ListDnsFaultsResponse {
+func (a *server) listFaultsAtOtherNodes(ctx context.Context, request *adminv1.ListDnsFaultsRequest) []*adminv1.ListDnsFaultsResponse {
 	if a.cfg.OtherNodes == nil {
 		return nil
 	}
@@ -41,7 +41,6 @@ func (a *server) listFaultsAtOtherNodes(ctx context.Context, callsOf string) []*
 	for i, address := range addresses {
 		asking.Go(func() {
 			if conn, err := a.cfg.Peer(address); err == nil {
-				request := &adminv1.ListDnsFaultsRequest{CallsOf: callsOf, Local: true}
 				responses[i], _ = adminv1.NewAdminClient(conn).ListDnsFaults(ctx, request)
 			}
 		})

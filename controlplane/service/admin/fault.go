@@ -7,6 +7,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/lookup"
+	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/dnschange"
 	"github.com/posternhq/postern/controlplane/state"
@@ -43,6 +44,7 @@ func (a *server) SetDnsFault(ctx context.Context, req *adminv1.SetDnsFaultReques
 		return nil, apierr.BadRequest("Invalid fault: %v", err)
 	}
 	f.Id = propagation.FaultID(f)
+	a.cfg.LocalFaults.BeginRecorded(f.GetId())
 	index, err := a.commit(ctx, func(v *state.View) (*statev1.Txn, error) {
 		now := dnschange.Now(a.cfg.Config, v)
 		f.SetAt, f.EndsAt = now.UnixNano(), 0
@@ -85,6 +87,12 @@ func (a *server) ListDnsFaults(ctx context.Context, req *adminv1.ListDnsFaultsRe
 	if req.GetWithImpacts() {
 		response.Impacts = findImpacts(v)
 	}
+	switch {
+	case req.GetWithHits() && req.GetLocal():
+		response.NodeHits = a.cfg.Tally.Report(reach.Outages(v))
+	case req.GetWithHits():
+		a.addHits(ctx, v, response.GetFaults())
+	}
 	if req.GetCallsOf() != "" {
 		a.addAffectedCalls(ctx, req, response)
 	}
@@ -125,6 +133,9 @@ func (a *server) ClearDnsFaults(ctx context.Context, req *adminv1.ClearDnsFaults
 				cleared = append(cleared, describeOutage(r, a.cfg.Now()))
 			}
 		}
+		for _, f := range a.cfg.LocalFaults.List() {
+			delete(wanted, f.GetId())
+		}
 		for _, id := range req.GetIds() {
 			if wanted[id] {
 				return nil, apierr.New(apierr.KindNotFound, "", "no active fault has the id %q", id)
@@ -142,7 +153,11 @@ func (a *server) ClearDnsFaults(ctx context.Context, req *adminv1.ClearDnsFaults
 	default:
 		a.followed(ctx, index)
 	}
-	return &adminv1.ClearDnsFaultsResponse{Cleared: cleared, Index: index}, err
+	if err != nil {
+		return nil, err
+	}
+	local := a.cfg.LocalFaults.Clear(func(id string) bool { return req.GetAll() || slices.Contains(req.GetIds(), id) })
+	return &adminv1.ClearDnsFaultsResponse{Cleared: append(cleared, local...), Index: index}, nil
 }
 
 // forget adds the deletion of r to txn. The transaction fails if r has changed since it was read.
@@ -154,7 +169,7 @@ func forget(txn *statev1.Txn, r *statev1.Record) {
 func faultKey(id string) state.Key { return state.Key{Type: statev1.Type_TYPE_DNS_FAULT, ID: id} }
 
 func (a *server) faultsInForce(v *state.View) []*adminv1.DnsFault {
-	out := outagesInForce(v, a.cfg.Now())
+	out := append(outagesInForce(v, a.cfg.Now()), a.cfg.LocalFaults.List()...)
 	now := dnschange.Now(a.cfg.Config, v)
 	for _, f := range dnschange.Faults(v) {
 		if propagation.IsFaultActive(f, now.UnixNano()) {

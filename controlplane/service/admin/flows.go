@@ -20,6 +20,7 @@ import (
 	"github.com/posternhq/postern/internal/vpc/flow"
 	"github.com/posternhq/postern/internal/vpc/topology"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -217,10 +218,13 @@ func (a *server) awaitRecheck(ctx context.Context, v *state.View, inForce []stri
 	}
 }
 
+// cutsConnections reports whether an outage is total. The clients of an API that is down still reach the edges.
+func cutsConnections(o *outagev1.Outage) bool { return outage.IsTotal(o) && o.GetApi() == "" }
+
 // totalOutages returns the faults of the total outages that are in force.
 func totalOutages(v *state.View) []string {
 	var faults []string
-	for _, o := range reach.Outages(v).Where(outage.IsTotal) {
+	for _, o := range reach.Outages(v).Where(cutsConnections) {
 		faults = append(faults, o.GetFault())
 	}
 	return faults

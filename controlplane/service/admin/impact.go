@@ -9,6 +9,7 @@ import (
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/outage"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -95,14 +96,22 @@ func (s impactSearch) addLinks() {
 	}
 }
 
-// addServices adds functions, and the resources that only the loss of their region affects.
+// addServices adds functions and APIs, and the resources that only the loss of their region affects.
 func (s impactSearch) addServices() {
 	withStranded := slices.Concat(s.outages, reach.StrandedFunctions(s.view))
 	for r := range s.view.All(statev1.Type_TYPE_FUNCTION) {
 		arn := r.GetFunction().GetConfiguration().GetFunctionArn()
 		s.add(arn, withStranded.OfFunction(arn))
 	}
-	for _, t := range []statev1.Type{statev1.Type_TYPE_VPC, statev1.Type_TYPE_REST_API, statev1.Type_TYPE_VPC_LINK} {
+	for r := range s.view.All(statev1.Type_TYPE_REST_API) {
+		id := r.GetKey().GetId()
+		s.add(id, slices.Concat(s.outages.InRegion(r.GetKey().GetRegion()), s.outages.OfAPI(id, "")))
+		// The outage of one stage leaves the API partly working.
+		if stages := s.outages.Where(func(o *outagev1.Outage) bool { return o.GetApi() == id && o.GetStage() != "" }); len(stages) > 0 {
+			s.add(id, stages)
+		}
+	}
+	for _, t := range []statev1.Type{statev1.Type_TYPE_VPC, statev1.Type_TYPE_VPC_LINK} {
 		for r := range s.view.All(t) {
 			s.add(r.GetKey().GetId(), s.outages.InRegion(r.GetKey().GetRegion()))
 		}

@@ -23,14 +23,24 @@ func (a *server) setOutage(ctx context.Context, req *adminv1.SetDnsFaultRequest)
 	if err != nil {
 		return nil, apierr.BadRequest("%v", err)
 	}
-	if !f.IsOutage() {
+	switch {
+	case f.Kind == fault.Backend && a.cfg.LocalFaults == nil:
+		return nil, apierr.Unsupported("%s: a backend fault needs `postern dev` or `postern cluster up`; "+
+			"the faults api, target and function work on every cluster", f)
+	case f.Kind == fault.Backend:
+		return &adminv1.SetDnsFaultResponse{Fault: a.cfg.LocalFaults.Add(f, time.Duration(req.GetDurationMs())*time.Millisecond)}, nil
+	case !f.IsOutage():
 		return nil, apierr.BadRequest("The fault %q is not an outage", f)
+	}
+	if err := a.checkProcessesApply(ctx, f); err != nil {
+		return nil, err
 	}
 	key := state.Key{Type: statev1.Type_TYPE_OUTAGE, ID: f.OutageID()}
 	var record *statev1.Record
 	index, err := a.commit(ctx, func(v *state.View) (*statev1.Txn, error) {
 		stored := &outagev1.StoredOutage{Outage: f.Outage(), BeganAt: a.cfg.Now().UnixNano()}
-		if err := resolveOutageTarget(v, f, stored.GetOutage()); err != nil {
+		stored.Outage.BeganAt = stored.GetBeganAt()
+		if err := resolveOutageTarget(a.scope(v, service.CallerOf(ctx)), f, stored.GetOutage()); err != nil {
 			return nil, err
 		}
 		if v.Get(key) == nil && len(outagesInForce(v, a.cfg.Now())) >= maxOutages {
@@ -47,7 +57,11 @@ func (a *server) setOutage(ctx context.Context, req *adminv1.SetDnsFaultRequest)
 		return nil, err
 	}
 	a.awaitOutages(ctx, index, describeOutage(record, a.cfg.Now()))
-	return &adminv1.SetDnsFaultResponse{Fault: describeOutage(record, a.cfg.Now()), Index: index}, nil
+	return &adminv1.SetDnsFaultResponse{
+		Fault:            describeOutage(record, a.cfg.Now()),
+		Index:            index,
+		CountsSeparately: f.First > 0 && f.Kind != fault.Calls && !a.cfg.Tally.IsShared(),
+	}, nil
 }
 
 // outageTimeout limits how long a change of the outages waits for edges. An edge that is down must not prevent faults.
@@ -56,8 +70,8 @@ const outageTimeout = 2 * time.Second
 // awaitOutages gives the processes that apply some faults time to get the version that has changed them.
 func (a *server) awaitOutages(ctx context.Context, index uint64, changed ...*adminv1.DnsFault) {
 	others := slices.DeleteFunc(slices.Clone(changed), fault.IsRecordOfCalls)
-	if len(others) < len(changed) {
-		a.listFaultsAtOtherNodes(ctx, "")
+	if slices.ContainsFunc(changed, isAppliedByNodes) {
+		a.listFaultsAtOtherNodes(ctx, &adminv1.ListDnsFaultsRequest{Local: true})
 	}
 	if len(others) == 0 {
 		return
@@ -67,6 +81,11 @@ func (a *server) awaitOutages(ctx context.Context, index uint64, changed ...*adm
 	a.followed(ctx, index)
 	// The change is committed whatever the result.
 	_, _ = a.cfg.Places.Wait(ctx, index, []string{"edges"}, func(*adminv1.WaitResponse) {})
+}
+
+func isAppliedByNodes(r *adminv1.DnsFault) bool {
+	f, _ := fault.Recorded(r)
+	return f.Kind == fault.Calls || f.Kind == fault.Function && f.First > 0
 }
 
 // outagesInForce describes the stored outages. An outage is in force until its record is deleted.

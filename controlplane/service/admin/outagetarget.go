@@ -11,15 +11,19 @@ import (
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/outage"
 	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
 // resolveOutageTarget records in o what a fault affects. It refuses a target that does not exist, because a test with
 // a misspelt target would pass without having broken anything.
-func resolveOutageTarget(v *state.View, f fault.Fault, o *outagev1.Outage) error {
+func resolveOutageTarget(scope lookup.Scope, f fault.Fault, o *outagev1.Outage) error {
+	v := scope.View
 	name := f.On[0]
 	switch f.Kind {
+	case fault.API:
+		return resolveAPI(scope, f, o)
 	case fault.Calls:
 		// The parser has checked the target.
 		return nil
@@ -68,6 +72,24 @@ func resolveOutageTarget(v *state.View, f fault.Fault, o *outagev1.Outage) error
 		}
 	}
 	return nil
+}
+
+// resolveAPI reads the target all, API or API/STAGE. The name of an API can itself contain slashes.
+func resolveAPI(scope lookup.Scope, f fault.Fault, o *outagev1.Outage) error {
+	if f.IsOfAllAPIs() {
+		o.Api = outage.AllAPIs
+		return nil
+	}
+	name := f.On[0]
+	api, err := scope.API(name)
+	if slash := strings.LastIndexByte(name, '/'); slash > 0 && lookup.IsNotFound(err) {
+		o.Stage = name[slash+1:]
+		if api, err = scope.API(name[:slash]); err == nil {
+			_, err = lookup.Stage(scope.View, api, o.GetStage())
+		}
+	}
+	o.Api = api.GetKey().GetId()
+	return err
 }
 
 // labelKinds maps the outages of single resources to the kinds of their labels.

@@ -10,9 +10,10 @@ package adminv1
 
 import (
 	_ "github.com/posternhq/postern/proto/postern/aws/v1"
-	v13 "github.com/posternhq/postern/proto/postern/dns/v1"
-	v12 "github.com/posternhq/postern/proto/postern/edge/v1"
-	v14 "github.com/posternhq/postern/proto/postern/hop/v1"
+	v14 "github.com/posternhq/postern/proto/postern/dns/v1"
+	v13 "github.com/posternhq/postern/proto/postern/edge/v1"
+	v15 "github.com/posternhq/postern/proto/postern/hop/v1"
+	v12 "github.com/posternhq/postern/proto/postern/outage/v1"
 	v11 "github.com/posternhq/postern/proto/postern/state/v1"
 	v1 "github.com/posternhq/postern/proto/postern/sync/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
@@ -2946,9 +2947,13 @@ type DnsFault struct {
 	// If set, the fault is an outage, and this is its text. An outage has no kind, and ends on the wall clock.
 	Outage string `protobuf:"bytes,9,opt,name=outage,proto3" json:"outage,omitempty"`
 	// The remaining time of an outage, or 0 if it lasts until it is cleared.
-	OutageLeftMs  int64 `protobuf:"varint,10,opt,name=outage_left_ms,json=outageLeftMs,proto3" json:"outage_left_ms,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	OutageLeftMs int64 `protobuf:"varint,10,opt,name=outage_left_ms,json=outageLeftMs,proto3" json:"outage_left_ms,omitempty"`
+	// The operations that the fault has affected. It is absent if they were not asked for, or are not counted.
+	Hits *int64 `protobuf:"varint,11,opt,name=hits,proto3,oneof" json:"hits,omitempty"`
+	// Whether hits may be too low, because a process has restarted or does not respond.
+	HitsIncomplete bool `protobuf:"varint,12,opt,name=hits_incomplete,json=hitsIncomplete,proto3" json:"hits_incomplete,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *DnsFault) Reset() {
@@ -3051,6 +3056,20 @@ func (x *DnsFault) GetOutageLeftMs() int64 {
 	return 0
 }
 
+func (x *DnsFault) GetHits() int64 {
+	if x != nil && x.Hits != nil {
+		return *x.Hits
+	}
+	return 0
+}
+
+func (x *DnsFault) GetHitsIncomplete() bool {
+	if x != nil {
+		return x.HitsIncomplete
+	}
+	return false
+}
+
 type SetDnsFaultRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Kind  string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
@@ -3147,11 +3166,13 @@ func (x *SetDnsFaultRequest) GetOutage() string {
 }
 
 type SetDnsFaultResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Fault         *DnsFault              `protobuf:"bytes,1,opt,name=fault,proto3" json:"fault,omitempty"`
-	Index         uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Fault *DnsFault              `protobuf:"bytes,1,opt,name=fault,proto3" json:"fault,omitempty"`
+	Index uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
+	// Whether each edge and node counts the outage's first requests by itself.
+	CountsSeparately bool `protobuf:"varint,3,opt,name=counts_separately,json=countsSeparately,proto3" json:"counts_separately,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *SetDnsFaultResponse) Reset() {
@@ -3198,14 +3219,23 @@ func (x *SetDnsFaultResponse) GetIndex() uint64 {
 	return 0
 }
 
+func (x *SetDnsFaultResponse) GetCountsSeparately() bool {
+	if x != nil {
+		return x.CountsSeparately
+	}
+	return false
+}
+
 type ListDnsFaultsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Whether to list the resources that outages affect.
 	WithImpacts bool `protobuf:"varint,200,opt,name=with_impacts,json=withImpacts,proto3" json:"with_impacts,omitempty"`
 	// The ID of a fault of the kind `calls` whose calls are to be counted.
 	CallsOf string `protobuf:"bytes,201,opt,name=calls_of,json=callsOf,proto3" json:"calls_of,omitempty"`
-	// Whether to count only the calls at this node.
-	Local         bool `protobuf:"varint,202,opt,name=local,proto3" json:"local,omitempty"`
+	// Whether to count only the calls and hits at this node.
+	Local bool `protobuf:"varint,202,opt,name=local,proto3" json:"local,omitempty"`
+	// Whether to count the hits of the faults.
+	WithHits      bool `protobuf:"varint,203,opt,name=with_hits,json=withHits,proto3" json:"with_hits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3261,6 +3291,13 @@ func (x *ListDnsFaultsRequest) GetLocal() bool {
 	return false
 }
 
+func (x *ListDnsFaultsRequest) GetWithHits() bool {
+	if x != nil {
+		return x.WithHits
+	}
+	return false
+}
+
 type ListDnsFaultsResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Faults  []*DnsFault            `protobuf:"bytes,1,rep,name=faults,proto3" json:"faults,omitempty"`
@@ -3268,7 +3305,9 @@ type ListDnsFaultsResponse struct {
 	// The calls that the fault calls_of has delayed or refused, by SERVICE:OPERATION.
 	AffectedCalls map[string]uint64 `protobuf:"bytes,201,rep,name=affected_calls,json=affectedCalls,proto3" json:"affected_calls,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// Whether a node has not reported its calls.
-	Incomplete    bool `protobuf:"varint,202,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	Incomplete bool `protobuf:"varint,202,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	// The answer to a local request with_hits.
+	NodeHits      *v12.Hits `protobuf:"bytes,203,opt,name=node_hits,json=nodeHits,proto3" json:"node_hits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3329,6 +3368,13 @@ func (x *ListDnsFaultsResponse) GetIncomplete() bool {
 		return x.Incomplete
 	}
 	return false
+}
+
+func (x *ListDnsFaultsResponse) GetNodeHits() *v12.Hits {
+	if x != nil {
+		return x.NodeHits
+	}
+	return nil
 }
 
 // Impact describes what outages do to one resource.
@@ -4963,7 +5009,7 @@ func (x *ExplainDecisionRequest) GetId() string {
 
 type ExplainDecisionResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Decision      *v12.Decision          `protobuf:"bytes,1,opt,name=decision,proto3" json:"decision,omitempty"`
+	Decision      *v13.Decision          `protobuf:"bytes,1,opt,name=decision,proto3" json:"decision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4998,7 +5044,7 @@ func (*ExplainDecisionResponse) Descriptor() ([]byte, []int) {
 	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{67}
 }
 
-func (x *ExplainDecisionResponse) GetDecision() *v12.Decision {
+func (x *ExplainDecisionResponse) GetDecision() *v13.Decision {
 	if x != nil {
 		return x.Decision
 	}
@@ -5008,7 +5054,7 @@ func (x *ExplainDecisionResponse) GetDecision() *v12.Decision {
 type ListDecisionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// api_id can be the API's name, too. At most 200 decisions; 50 by default.
-	Query         *v12.DecisionQuery `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
+	Query         *v13.DecisionQuery `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5043,7 +5089,7 @@ func (*ListDecisionsRequest) Descriptor() ([]byte, []int) {
 	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{68}
 }
 
-func (x *ListDecisionsRequest) GetQuery() *v12.DecisionQuery {
+func (x *ListDecisionsRequest) GetQuery() *v13.DecisionQuery {
 	if x != nil {
 		return x.Query
 	}
@@ -5053,7 +5099,7 @@ func (x *ListDecisionsRequest) GetQuery() *v12.DecisionQuery {
 type ListDecisionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The decisions, without their policies.
-	Decisions []*v12.Decision `protobuf:"bytes,1,rep,name=decisions,proto3" json:"decisions,omitempty"`
+	Decisions []*v13.Decision `protobuf:"bytes,1,rep,name=decisions,proto3" json:"decisions,omitempty"`
 	// Edges and nodes that could not be asked, with the reason.
 	Unreached     map[string]string `protobuf:"bytes,2,rep,name=unreached,proto3" json:"unreached,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
@@ -5090,7 +5136,7 @@ func (*ListDecisionsResponse) Descriptor() ([]byte, []int) {
 	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{69}
 }
 
-func (x *ListDecisionsResponse) GetDecisions() []*v12.Decision {
+func (x *ListDecisionsResponse) GetDecisions() []*v13.Decision {
 	if x != nil {
 		return x.Decisions
 	}
@@ -5107,7 +5153,7 @@ func (x *ListDecisionsResponse) GetUnreached() map[string]string {
 type TryPolicyRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// api_id can be the API's name, too.
-	Trial         *v12.PolicyTrial `protobuf:"bytes,1,opt,name=trial,proto3" json:"trial,omitempty"`
+	Trial         *v13.PolicyTrial `protobuf:"bytes,1,opt,name=trial,proto3" json:"trial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5142,7 +5188,7 @@ func (*TryPolicyRequest) Descriptor() ([]byte, []int) {
 	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{70}
 }
 
-func (x *TryPolicyRequest) GetTrial() *v12.PolicyTrial {
+func (x *TryPolicyRequest) GetTrial() *v13.PolicyTrial {
 	if x != nil {
 		return x.Trial
 	}
@@ -5152,7 +5198,7 @@ func (x *TryPolicyRequest) GetTrial() *v12.PolicyTrial {
 type TryPolicyResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The sum over all edges.
-	Result        *v12.TrialResult  `protobuf:"bytes,1,opt,name=result,proto3" json:"result,omitempty"`
+	Result        *v13.TrialResult  `protobuf:"bytes,1,opt,name=result,proto3" json:"result,omitempty"`
 	Unreached     map[string]string `protobuf:"bytes,2,rep,name=unreached,proto3" json:"unreached,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // as in ListDecisionsResponse
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5188,7 +5234,7 @@ func (*TryPolicyResponse) Descriptor() ([]byte, []int) {
 	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{71}
 }
 
-func (x *TryPolicyResponse) GetResult() *v12.TrialResult {
+func (x *TryPolicyResponse) GetResult() *v13.TrialResult {
 	if x != nil {
 		return x.Result
 	}
@@ -5205,7 +5251,7 @@ func (x *TryPolicyResponse) GetUnreached() map[string]string {
 type GetCanaryCountsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// api_id can be the API's name, too.
-	Query *v12.CanaryQuery `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
+	Query *v13.CanaryQuery `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
 	// A deployment of the API whose access rules to compare with those of the stage's deployment.
 	CompareDeploymentId string `protobuf:"bytes,2,opt,name=compare_deployment_id,json=compareDeploymentId,proto3" json:"compare_deployment_id,omitempty"`
 	unknownFields       protoimpl.UnknownFields
@@ -5242,7 +5288,7 @@ func (*GetCanaryCountsRequest) Descriptor() ([]byte, []int) {
 	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{72}
 }
 
-func (x *GetCanaryCountsRequest) GetQuery() *v12.CanaryQuery {
+func (x *GetCanaryCountsRequest) GetQuery() *v13.CanaryQuery {
 	if x != nil {
 		return x.Query
 	}
@@ -5304,7 +5350,7 @@ func (x *AccessComparison) GetDoubts() []*Doubt {
 type GetCanaryCountsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The counts of each edge, keyed by the edge's id.
-	Edges map[string]*v12.CanaryCounts `protobuf:"bytes,1,rep,name=edges,proto3" json:"edges,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Edges map[string]*v13.CanaryCounts `protobuf:"bytes,1,rep,name=edges,proto3" json:"edges,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The registered edges that did not answer, with the reason.
 	Unreached map[string]string `protobuf:"bytes,2,rep,name=unreached,proto3" json:"unreached,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Whether the API has been edited since the canary's deployment was created.
@@ -5345,7 +5391,7 @@ func (*GetCanaryCountsResponse) Descriptor() ([]byte, []int) {
 	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{74}
 }
 
-func (x *GetCanaryCountsResponse) GetEdges() map[string]*v12.CanaryCounts {
+func (x *GetCanaryCountsResponse) GetEdges() map[string]*v13.CanaryCounts {
 	if x != nil {
 		return x.Edges
 	}
@@ -5381,7 +5427,7 @@ type ReadRequestsRequest struct {
 	VisibleOnly bool `protobuf:"varint,2,opt,name=visible_only,json=visibleOnly,proto3" json:"visible_only,omitempty"`
 	// Return equal requests once, with their count.
 	Grouped       bool            `protobuf:"varint,3,opt,name=grouped,proto3" json:"grouped,omitempty"`
-	CacheCheck    *v12.CacheCheck `protobuf:"bytes,4,opt,name=cache_check,json=cacheCheck,proto3" json:"cache_check,omitempty"`
+	CacheCheck    *v13.CacheCheck `protobuf:"bytes,4,opt,name=cache_check,json=cacheCheck,proto3" json:"cache_check,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5437,7 +5483,7 @@ func (x *ReadRequestsRequest) GetGrouped() bool {
 	return false
 }
 
-func (x *ReadRequestsRequest) GetCacheCheck() *v12.CacheCheck {
+func (x *ReadRequestsRequest) GetCacheCheck() *v13.CacheCheck {
 	if x != nil {
 		return x.CacheCheck
 	}
@@ -5744,7 +5790,7 @@ func (*GetTrafficRequest) Descriptor() ([]byte, []int) {
 type GetTrafficResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The sum over all edges that answered.
-	Traffic       *v12.Traffic      `protobuf:"bytes,1,opt,name=traffic,proto3" json:"traffic,omitempty"`
+	Traffic       *v13.Traffic      `protobuf:"bytes,1,opt,name=traffic,proto3" json:"traffic,omitempty"`
 	Unreached     map[string]string `protobuf:"bytes,2,rep,name=unreached,proto3" json:"unreached,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // as in ListDecisionsResponse
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5780,7 +5826,7 @@ func (*GetTrafficResponse) Descriptor() ([]byte, []int) {
 	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{79}
 }
 
-func (x *GetTrafficResponse) GetTraffic() *v12.Traffic {
+func (x *GetTrafficResponse) GetTraffic() *v13.Traffic {
 	if x != nil {
 		return x.Traffic
 	}
@@ -5797,7 +5843,7 @@ func (x *GetTrafficResponse) GetUnreached() map[string]string {
 type ReadLogsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// api_id can be the API's name, too.
-	Query         *v12.LogQuery `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
+	Query         *v13.LogQuery `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5832,7 +5878,7 @@ func (*ReadLogsRequest) Descriptor() ([]byte, []int) {
 	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{80}
 }
 
-func (x *ReadLogsRequest) GetQuery() *v12.LogQuery {
+func (x *ReadLogsRequest) GetQuery() *v13.LogQuery {
 	if x != nil {
 		return x.Query
 	}
@@ -5842,7 +5888,7 @@ func (x *ReadLogsRequest) GetQuery() *v12.LogQuery {
 type ReadLogsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The page of each edge, keyed by the edge's id.
-	Pages map[string]*v12.LogPage `protobuf:"bytes,1,rep,name=pages,proto3" json:"pages,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Pages map[string]*v13.LogPage `protobuf:"bytes,1,rep,name=pages,proto3" json:"pages,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Edges and nodes that could not be queried, with the reason.
 	Unreached map[string]string `protobuf:"bytes,2,rep,name=unreached,proto3" json:"unreached,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The id of the API that was found.
@@ -5881,7 +5927,7 @@ func (*ReadLogsResponse) Descriptor() ([]byte, []int) {
 	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{81}
 }
 
-func (x *ReadLogsResponse) GetPages() map[string]*v12.LogPage {
+func (x *ReadLogsResponse) GetPages() map[string]*v13.LogPage {
 	if x != nil {
 		return x.Pages
 	}
@@ -5904,7 +5950,7 @@ func (x *ReadLogsResponse) GetApiId() string {
 
 type ExplainNameRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Question      *v13.Question          `protobuf:"bytes,1,opt,name=question,proto3" json:"question,omitempty"`
+	Question      *v14.Question          `protobuf:"bytes,1,opt,name=question,proto3" json:"question,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5939,7 +5985,7 @@ func (*ExplainNameRequest) Descriptor() ([]byte, []int) {
 	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{82}
 }
 
-func (x *ExplainNameRequest) GetQuestion() *v13.Question {
+func (x *ExplainNameRequest) GetQuestion() *v14.Question {
 	if x != nil {
 		return x.Question
 	}
@@ -6012,7 +6058,7 @@ func (x *ExplainNameResponse) GetUnreached() map[string]string {
 type NameServer struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Id          string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Explanation *v13.Explanation       `protobuf:"bytes,2,opt,name=explanation,proto3" json:"explanation,omitempty"`
+	Explanation *v14.Explanation       `protobuf:"bytes,2,opt,name=explanation,proto3" json:"explanation,omitempty"`
 	// The faults of the links between this server and its clients, which the explanation does not consider.
 	LinkFaults    []string `protobuf:"bytes,3,rep,name=link_faults,json=linkFaults,proto3" json:"link_faults,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -6056,7 +6102,7 @@ func (x *NameServer) GetId() string {
 	return ""
 }
 
-func (x *NameServer) GetExplanation() *v13.Explanation {
+func (x *NameServer) GetExplanation() *v14.Explanation {
 	if x != nil {
 		return x.Explanation
 	}
@@ -6432,7 +6478,7 @@ type Survey struct {
 	// The location of the client. Both are empty outside VPCs.
 	ClientRegion string       `protobuf:"bytes,2,opt,name=client_region,json=clientRegion,proto3" json:"client_region,omitempty"`
 	ClientZone   string       `protobuf:"bytes,3,opt,name=client_zone,json=clientZone,proto3" json:"client_zone,omitempty"`
-	Routing      *v13.Routing `protobuf:"bytes,4,opt,name=routing,proto3" json:"routing,omitempty"`
+	Routing      *v14.Routing `protobuf:"bytes,4,opt,name=routing,proto3" json:"routing,omitempty"`
 	// The reasons why the request may have further dependencies.
 	Gaps []string `protobuf:"bytes,5,rep,name=gaps,proto3" json:"gaps,omitempty"`
 	// The client, if it is a function or a host in a VPC.
@@ -6501,7 +6547,7 @@ func (x *Survey) GetClientZone() string {
 	return ""
 }
 
-func (x *Survey) GetRouting() *v13.Routing {
+func (x *Survey) GetRouting() *v14.Routing {
 	if x != nil {
 		return x.Routing
 	}
@@ -6768,7 +6814,7 @@ type ConnectionPath struct {
 	// The hops, up to and including the hop that blocks the connection.
 	Hops []*Hop `protobuf:"bytes,4,rep,name=hops,proto3" json:"hops,omitempty"`
 	// The edge's evidence, if an edge would refuse the request.
-	Refusal *v12.Decision `protobuf:"bytes,100,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	Refusal *v13.Decision `protobuf:"bytes,100,opt,name=refusal,proto3" json:"refusal,omitempty"`
 	// The HTTP status that the client gets. It is 0 if there is no response, or the status is not known.
 	Status uint32 `protobuf:"varint,101,opt,name=status,proto3" json:"status,omitempty"`
 	// The choices that lead a request to this path, such as "at edge2" or "in the canary".
@@ -6837,7 +6883,7 @@ func (x *ConnectionPath) GetHops() []*Hop {
 	return nil
 }
 
-func (x *ConnectionPath) GetRefusal() *v12.Decision {
+func (x *ConnectionPath) GetRefusal() *v13.Decision {
 	if x != nil {
 		return x.Refusal
 	}
@@ -6878,7 +6924,7 @@ type Hop struct {
 	Unchecked bool `protobuf:"varint,100,opt,name=unchecked,proto3" json:"unchecked,omitempty"`
 	// The hop stops only some connections, such as those from certain source ports. The path follows the others.
 	Partial bool       `protobuf:"varint,101,opt,name=partial,proto3" json:"partial,omitempty"`
-	Reason  v14.Reason `protobuf:"varint,102,opt,name=reason,proto3,enum=postern.hop.v1.Reason" json:"reason,omitempty"`
+	Reason  v15.Reason `protobuf:"varint,102,opt,name=reason,proto3,enum=postern.hop.v1.Reason" json:"reason,omitempty"`
 	// The injected faults to which the hop's result is due, such as "zone us-east-1a down".
 	Faults []string `protobuf:"bytes,103,rep,name=faults,proto3" json:"faults,omitempty"`
 	// For a listener: the port at which the connection arrives, even if the load balancer does not listen there.
@@ -6973,11 +7019,11 @@ func (x *Hop) GetPartial() bool {
 	return false
 }
 
-func (x *Hop) GetReason() v14.Reason {
+func (x *Hop) GetReason() v15.Reason {
 	if x != nil {
 		return x.Reason
 	}
-	return v14.Reason(0)
+	return v15.Reason(0)
 }
 
 func (x *Hop) GetFaults() []string {
@@ -7505,7 +7551,7 @@ func (x *FollowDnsChangesResponse) GetRejections() []*Rejection {
 type NameServerProgress struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Progress      *v13.Progress          `protobuf:"bytes,2,opt,name=progress,proto3" json:"progress,omitempty"`
+	Progress      *v14.Progress          `protobuf:"bytes,2,opt,name=progress,proto3" json:"progress,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7547,7 +7593,7 @@ func (x *NameServerProgress) GetId() string {
 	return ""
 }
 
-func (x *NameServerProgress) GetProgress() *v13.Progress {
+func (x *NameServerProgress) GetProgress() *v14.Progress {
 	if x != nil {
 		return x.Progress
 	}
@@ -8790,7 +8836,7 @@ var File_postern_admin_v1_admin_proto protoreflect.FileDescriptor
 
 const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x1cpostern/admin/v1/admin.proto\x12\x10postern.admin.v1\x1a\x1cpostern/admin/v1/check.proto\x1a\x1fpostern/admin/v1/existing.proto\x1a\x1bpostern/admin/v1/flow.proto\x1a\x1cpostern/aws/v1/options.proto\x1a\x1cpostern/dns/v1/explain.proto\x1a\x1cpostern/edge/v1/canary.proto\x1a\x1epostern/edge/v1/decision.proto\x1a\x19postern/edge/v1/log.proto\x1a\x1dpostern/edge/v1/traffic.proto\x1a\x1bpostern/hop/v1/reason.proto\x1a\x1fpostern/state/v1/balancer.proto\x1a\x1cpostern/state/v1/state.proto\x1a\x1apostern/sync/v1/sync.proto\"S\n" +
+	"\x1cpostern/admin/v1/admin.proto\x12\x10postern.admin.v1\x1a\x1cpostern/admin/v1/check.proto\x1a\x1fpostern/admin/v1/existing.proto\x1a\x1bpostern/admin/v1/flow.proto\x1a\x1cpostern/aws/v1/options.proto\x1a\x1cpostern/dns/v1/explain.proto\x1a\x1cpostern/edge/v1/canary.proto\x1a\x1epostern/edge/v1/decision.proto\x1a\x19postern/edge/v1/log.proto\x1a\x1dpostern/edge/v1/traffic.proto\x1a\x1bpostern/hop/v1/reason.proto\x1a\x1epostern/outage/v1/outage.proto\x1a\x1fpostern/state/v1/balancer.proto\x1a\x1cpostern/state/v1/state.proto\x1a\x1apostern/sync/v1/sync.proto\"S\n" +
 	"\rStatusRequest\x12!\n" +
 	"\fvisible_only\x18\x01 \x01(\bR\vvisibleOnly\x12\x1f\n" +
 	"\vplaces_only\x18\x02 \x01(\bR\n" +
@@ -9039,7 +9085,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"rejections\x18\n" +
 	" \x03(\v2\x1b.postern.admin.v1.RejectionR\n" +
-	"rejections\"\x95\x02\n" +
+	"rejections\"\xe0\x02\n" +
 	"\bDnsFault\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x12\n" +
@@ -9051,7 +9097,10 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x11ends_at_unix_nano\x18\b \x01(\x03R\x0eendsAtUnixNano\x12\x16\n" +
 	"\x06outage\x18\t \x01(\tR\x06outage\x12$\n" +
 	"\x0eoutage_left_ms\x18\n" +
-	" \x01(\x03R\foutageLeftMs\"\xb6\x01\n" +
+	" \x01(\x03R\foutageLeftMs\x12\x17\n" +
+	"\x04hits\x18\v \x01(\x03H\x00R\x04hits\x88\x01\x01\x12'\n" +
+	"\x0fhits_incomplete\x18\f \x01(\bR\x0ehitsIncompleteB\a\n" +
+	"\x05_hits\"\xb6\x01\n" +
 	"\x12SetDnsFaultRequest\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -9060,21 +9109,24 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x06lag_ms\x18\x05 \x01(\x03R\x05lagMs\x12\x1f\n" +
 	"\vduration_ms\x18\x06 \x01(\x03R\n" +
 	"durationMs\x12\x16\n" +
-	"\x06outage\x18\a \x01(\tR\x06outage\"]\n" +
+	"\x06outage\x18\a \x01(\tR\x06outage\"\x8a\x01\n" +
 	"\x13SetDnsFaultResponse\x120\n" +
 	"\x05fault\x18\x01 \x01(\v2\x1a.postern.admin.v1.DnsFaultR\x05fault\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05index\"m\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\x12+\n" +
+	"\x11counts_separately\x18\x03 \x01(\bR\x10countsSeparately\"\x8b\x01\n" +
 	"\x14ListDnsFaultsRequest\x12\"\n" +
 	"\fwith_impacts\x18\xc8\x01 \x01(\bR\vwithImpacts\x12\x1a\n" +
 	"\bcalls_of\x18\xc9\x01 \x01(\tR\acallsOf\x12\x15\n" +
-	"\x05local\x18\xca\x01 \x01(\bR\x05local\"\xc7\x02\n" +
+	"\x05local\x18\xca\x01 \x01(\bR\x05local\x12\x1c\n" +
+	"\twith_hits\x18\xcb\x01 \x01(\bR\bwithHits\"\xfe\x02\n" +
 	"\x15ListDnsFaultsResponse\x122\n" +
 	"\x06faults\x18\x01 \x03(\v2\x1a.postern.admin.v1.DnsFaultR\x06faults\x123\n" +
 	"\aimpacts\x18\xc8\x01 \x03(\v2\x18.postern.admin.v1.ImpactR\aimpacts\x12b\n" +
 	"\x0eaffected_calls\x18\xc9\x01 \x03(\v2:.postern.admin.v1.ListDnsFaultsResponse.AffectedCallsEntryR\raffectedCalls\x12\x1f\n" +
 	"\n" +
 	"incomplete\x18\xca\x01 \x01(\bR\n" +
-	"incomplete\x1a@\n" +
+	"incomplete\x125\n" +
+	"\tnode_hits\x18\xcb\x01 \x01(\v2\x17.postern.outage.v1.HitsR\bnodeHits\x1a@\n" +
 	"\x12AffectedCallsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"P\n" +
@@ -9774,36 +9826,37 @@ var file_postern_admin_v1_admin_proto_goTypes = []any{
 	(*v1.RefusedProcess)(nil),             // 143: postern.sync.v1.RefusedProcess
 	(*v1.Certificate)(nil),                // 144: postern.sync.v1.Certificate
 	(*v11.DnsProfile)(nil),                // 145: postern.state.v1.DnsProfile
-	(*v11.Server)(nil),                    // 146: postern.state.v1.Server
-	(*v11.BalancerSocket)(nil),            // 147: postern.state.v1.BalancerSocket
-	(*v11.ServerPort)(nil),                // 148: postern.state.v1.ServerPort
-	(*v12.Decision)(nil),                  // 149: postern.edge.v1.Decision
-	(*v12.DecisionQuery)(nil),             // 150: postern.edge.v1.DecisionQuery
-	(*v12.PolicyTrial)(nil),               // 151: postern.edge.v1.PolicyTrial
-	(*v12.TrialResult)(nil),               // 152: postern.edge.v1.TrialResult
-	(*v12.CanaryQuery)(nil),               // 153: postern.edge.v1.CanaryQuery
-	(*v12.CacheCheck)(nil),                // 154: postern.edge.v1.CacheCheck
-	(*v12.Traffic)(nil),                   // 155: postern.edge.v1.Traffic
-	(*v12.LogQuery)(nil),                  // 156: postern.edge.v1.LogQuery
-	(*v13.Question)(nil),                  // 157: postern.dns.v1.Question
-	(*v13.Explanation)(nil),               // 158: postern.dns.v1.Explanation
-	(*v13.Routing)(nil),                   // 159: postern.dns.v1.Routing
-	(v14.Reason)(0),                       // 160: postern.hop.v1.Reason
-	(*v13.Progress)(nil),                  // 161: postern.dns.v1.Progress
-	(*v12.CanaryCounts)(nil),              // 162: postern.edge.v1.CanaryCounts
-	(*v12.LogPage)(nil),                   // 163: postern.edge.v1.LogPage
-	(*ListFlowsRequest)(nil),              // 164: postern.admin.v1.ListFlowsRequest
-	(*ReportFlowsRequest)(nil),            // 165: postern.admin.v1.ReportFlowsRequest
-	(*CheckFlowsRequest)(nil),             // 166: postern.admin.v1.CheckFlowsRequest
-	(*WatchOutagesRequest)(nil),           // 167: postern.admin.v1.WatchOutagesRequest
-	(*CheckRequest)(nil),                  // 168: postern.admin.v1.CheckRequest
-	(*LoadExistingRequest)(nil),           // 169: postern.admin.v1.LoadExistingRequest
-	(*ListFlowsResponse)(nil),             // 170: postern.admin.v1.ListFlowsResponse
-	(*ReportFlowsResponse)(nil),           // 171: postern.admin.v1.ReportFlowsResponse
-	(*CheckFlowsResponse)(nil),            // 172: postern.admin.v1.CheckFlowsResponse
-	(*WatchOutagesResponse)(nil),          // 173: postern.admin.v1.WatchOutagesResponse
-	(*CheckResponse)(nil),                 // 174: postern.admin.v1.CheckResponse
-	(*LoadExistingResponse)(nil),          // 175: postern.admin.v1.LoadExistingResponse
+	(*v12.Hits)(nil),                      // 146: postern.outage.v1.Hits
+	(*v11.Server)(nil),                    // 147: postern.state.v1.Server
+	(*v11.BalancerSocket)(nil),            // 148: postern.state.v1.BalancerSocket
+	(*v11.ServerPort)(nil),                // 149: postern.state.v1.ServerPort
+	(*v13.Decision)(nil),                  // 150: postern.edge.v1.Decision
+	(*v13.DecisionQuery)(nil),             // 151: postern.edge.v1.DecisionQuery
+	(*v13.PolicyTrial)(nil),               // 152: postern.edge.v1.PolicyTrial
+	(*v13.TrialResult)(nil),               // 153: postern.edge.v1.TrialResult
+	(*v13.CanaryQuery)(nil),               // 154: postern.edge.v1.CanaryQuery
+	(*v13.CacheCheck)(nil),                // 155: postern.edge.v1.CacheCheck
+	(*v13.Traffic)(nil),                   // 156: postern.edge.v1.Traffic
+	(*v13.LogQuery)(nil),                  // 157: postern.edge.v1.LogQuery
+	(*v14.Question)(nil),                  // 158: postern.dns.v1.Question
+	(*v14.Explanation)(nil),               // 159: postern.dns.v1.Explanation
+	(*v14.Routing)(nil),                   // 160: postern.dns.v1.Routing
+	(v15.Reason)(0),                       // 161: postern.hop.v1.Reason
+	(*v14.Progress)(nil),                  // 162: postern.dns.v1.Progress
+	(*v13.CanaryCounts)(nil),              // 163: postern.edge.v1.CanaryCounts
+	(*v13.LogPage)(nil),                   // 164: postern.edge.v1.LogPage
+	(*ListFlowsRequest)(nil),              // 165: postern.admin.v1.ListFlowsRequest
+	(*ReportFlowsRequest)(nil),            // 166: postern.admin.v1.ReportFlowsRequest
+	(*CheckFlowsRequest)(nil),             // 167: postern.admin.v1.CheckFlowsRequest
+	(*WatchOutagesRequest)(nil),           // 168: postern.admin.v1.WatchOutagesRequest
+	(*CheckRequest)(nil),                  // 169: postern.admin.v1.CheckRequest
+	(*LoadExistingRequest)(nil),           // 170: postern.admin.v1.LoadExistingRequest
+	(*ListFlowsResponse)(nil),             // 171: postern.admin.v1.ListFlowsResponse
+	(*ReportFlowsResponse)(nil),           // 172: postern.admin.v1.ReportFlowsResponse
+	(*CheckFlowsResponse)(nil),            // 173: postern.admin.v1.CheckFlowsResponse
+	(*WatchOutagesResponse)(nil),          // 174: postern.admin.v1.WatchOutagesResponse
+	(*CheckResponse)(nil),                 // 175: postern.admin.v1.CheckResponse
+	(*LoadExistingResponse)(nil),          // 176: postern.admin.v1.LoadExistingResponse
 }
 var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	8,   // 0: postern.admin.v1.Node.last_known:type_name -> postern.admin.v1.LastKnown
@@ -9840,176 +9893,177 @@ var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	41,  // 31: postern.admin.v1.ListDnsFaultsResponse.faults:type_name -> postern.admin.v1.DnsFault
 	46,  // 32: postern.admin.v1.ListDnsFaultsResponse.impacts:type_name -> postern.admin.v1.Impact
 	129, // 33: postern.admin.v1.ListDnsFaultsResponse.affected_calls:type_name -> postern.admin.v1.ListDnsFaultsResponse.AffectedCallsEntry
-	41,  // 34: postern.admin.v1.ClearDnsFaultsResponse.cleared:type_name -> postern.admin.v1.DnsFault
-	58,  // 35: postern.admin.v1.EnsureClientResponse.mappings:type_name -> postern.admin.v1.AddressMapping
-	146, // 36: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
-	130, // 37: postern.admin.v1.EnsureClientResponse.inbound_resolvers:type_name -> postern.admin.v1.EnsureClientResponse.InboundResolversEntry
-	147, // 38: postern.admin.v1.EnsureClientResponse.balancer_sockets:type_name -> postern.state.v1.BalancerSocket
-	51,  // 39: postern.admin.v1.EnsureClientResponse.real_network:type_name -> postern.admin.v1.RealNetwork
-	131, // 40: postern.admin.v1.RealNetwork.endpoint_ports:type_name -> postern.admin.v1.RealNetwork.EndpointPortsEntry
-	148, // 41: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
-	146, // 42: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
-	63,  // 43: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
-	58,  // 44: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
-	62,  // 45: postern.admin.v1.KeepServerResponse.remote_clients:type_name -> postern.admin.v1.RemoteClient
-	61,  // 46: postern.admin.v1.KeepServerResponse.decisions:type_name -> postern.admin.v1.ClientDecision
-	146, // 47: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
-	149, // 48: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
-	150, // 49: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
-	149, // 50: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
-	132, // 51: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
-	151, // 52: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
-	152, // 53: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
-	133, // 54: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
-	153, // 55: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
-	89,  // 56: postern.admin.v1.AccessComparison.doubts:type_name -> postern.admin.v1.Doubt
-	134, // 57: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
-	135, // 58: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
-	75,  // 59: postern.admin.v1.GetCanaryCountsResponse.access:type_name -> postern.admin.v1.AccessComparison
-	154, // 60: postern.admin.v1.ReadRequestsRequest.cache_check:type_name -> postern.edge.v1.CacheCheck
-	79,  // 61: postern.admin.v1.ReadRequestsResponse.requests:type_name -> postern.admin.v1.ServedRequest
-	155, // 62: postern.admin.v1.GetTrafficResponse.traffic:type_name -> postern.edge.v1.Traffic
-	136, // 63: postern.admin.v1.GetTrafficResponse.unreached:type_name -> postern.admin.v1.GetTrafficResponse.UnreachedEntry
-	156, // 64: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
-	137, // 65: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
-	138, // 66: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
-	157, // 67: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
-	86,  // 68: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
-	139, // 69: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
-	158, // 70: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
-	140, // 71: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
-	93,  // 72: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
-	1,   // 73: postern.admin.v1.ExplainConnectionResponse.verdict:type_name -> postern.admin.v1.Verdict
-	141, // 74: postern.admin.v1.ExplainConnectionResponse.unasked_edges:type_name -> postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
-	90,  // 75: postern.admin.v1.ExplainConnectionResponse.survey:type_name -> postern.admin.v1.Survey
-	89,  // 76: postern.admin.v1.ExplainConnectionResponse.doubts:type_name -> postern.admin.v1.Doubt
-	92,  // 77: postern.admin.v1.Survey.dependencies:type_name -> postern.admin.v1.Dependency
-	159, // 78: postern.admin.v1.Survey.routing:type_name -> postern.dns.v1.Routing
-	92,  // 79: postern.admin.v1.Survey.client:type_name -> postern.admin.v1.Dependency
-	91,  // 80: postern.admin.v1.Survey.client_vpc_subnets:type_name -> postern.admin.v1.SurveyedSubnet
-	0,   // 81: postern.admin.v1.Dependency.kind:type_name -> postern.admin.v1.DependencyKind
-	94,  // 82: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
-	149, // 83: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
-	160, // 84: postern.admin.v1.Hop.reason:type_name -> postern.hop.v1.Reason
-	97,  // 85: postern.admin.v1.ListLabelsResponse.labels:type_name -> postern.admin.v1.Label
-	100, // 86: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
-	100, // 87: postern.admin.v1.ListWarningsResponse.gaps:type_name -> postern.admin.v1.Warning
-	38,  // 88: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
-	103, // 89: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
-	142, // 90: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
-	5,   // 91: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
-	161, // 92: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
-	108, // 93: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
-	109, // 94: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
-	118, // 95: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
-	118, // 96: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
-	162, // 97: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
-	163, // 98: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
-	2,   // 99: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
-	9,   // 100: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
-	12,  // 101: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
-	14,  // 102: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
-	16,  // 103: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
-	18,  // 104: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
-	21,  // 105: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
-	23,  // 106: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
-	25,  // 107: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
-	27,  // 108: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
-	31,  // 109: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
-	33,  // 110: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
-	35,  // 111: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
-	37,  // 112: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
-	42,  // 113: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
-	44,  // 114: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
-	47,  // 115: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
-	49,  // 116: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
-	52,  // 117: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
-	54,  // 118: postern.admin.v1.Admin.RouteFunctionCall:input_type -> postern.admin.v1.RouteFunctionCallRequest
-	56,  // 119: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
-	59,  // 120: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
-	64,  // 121: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
-	66,  // 122: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
-	68,  // 123: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
-	70,  // 124: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
-	72,  // 125: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
-	74,  // 126: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
-	80,  // 127: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
-	77,  // 128: postern.admin.v1.Admin.ReadRequests:input_type -> postern.admin.v1.ReadRequestsRequest
-	164, // 129: postern.admin.v1.Admin.ListFlows:input_type -> postern.admin.v1.ListFlowsRequest
-	165, // 130: postern.admin.v1.Admin.ReportFlows:input_type -> postern.admin.v1.ReportFlowsRequest
-	166, // 131: postern.admin.v1.Admin.CheckFlows:input_type -> postern.admin.v1.CheckFlowsRequest
-	167, // 132: postern.admin.v1.Admin.WatchOutages:input_type -> postern.admin.v1.WatchOutagesRequest
-	82,  // 133: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
-	84,  // 134: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
-	87,  // 135: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
-	168, // 136: postern.admin.v1.Admin.Check:input_type -> postern.admin.v1.CheckRequest
-	95,  // 137: postern.admin.v1.Admin.ListLabels:input_type -> postern.admin.v1.ListLabelsRequest
-	98,  // 138: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
-	101, // 139: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
-	106, // 140: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
-	110, // 141: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
-	116, // 142: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
-	112, // 143: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
-	114, // 144: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
-	121, // 145: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
-	119, // 146: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
-	169, // 147: postern.admin.v1.Admin.LoadExisting:input_type -> postern.admin.v1.LoadExistingRequest
-	104, // 148: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
-	7,   // 149: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
-	10,  // 150: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
-	13,  // 151: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
-	15,  // 152: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
-	17,  // 153: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
-	19,  // 154: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
-	22,  // 155: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
-	24,  // 156: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
-	26,  // 157: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
-	28,  // 158: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
-	32,  // 159: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
-	34,  // 160: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
-	36,  // 161: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
-	40,  // 162: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
-	43,  // 163: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
-	45,  // 164: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
-	48,  // 165: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
-	50,  // 166: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
-	53,  // 167: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
-	55,  // 168: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
-	57,  // 169: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
-	60,  // 170: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
-	65,  // 171: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
-	67,  // 172: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
-	69,  // 173: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
-	71,  // 174: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
-	73,  // 175: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
-	76,  // 176: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
-	81,  // 177: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
-	78,  // 178: postern.admin.v1.Admin.ReadRequests:output_type -> postern.admin.v1.ReadRequestsResponse
-	170, // 179: postern.admin.v1.Admin.ListFlows:output_type -> postern.admin.v1.ListFlowsResponse
-	171, // 180: postern.admin.v1.Admin.ReportFlows:output_type -> postern.admin.v1.ReportFlowsResponse
-	172, // 181: postern.admin.v1.Admin.CheckFlows:output_type -> postern.admin.v1.CheckFlowsResponse
-	173, // 182: postern.admin.v1.Admin.WatchOutages:output_type -> postern.admin.v1.WatchOutagesResponse
-	83,  // 183: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
-	85,  // 184: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
-	88,  // 185: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
-	174, // 186: postern.admin.v1.Admin.Check:output_type -> postern.admin.v1.CheckResponse
-	96,  // 187: postern.admin.v1.Admin.ListLabels:output_type -> postern.admin.v1.ListLabelsResponse
-	99,  // 188: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
-	102, // 189: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
-	107, // 190: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
-	111, // 191: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
-	117, // 192: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
-	113, // 193: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
-	115, // 194: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
-	122, // 195: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
-	120, // 196: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
-	175, // 197: postern.admin.v1.Admin.LoadExisting:output_type -> postern.admin.v1.LoadExistingResponse
-	105, // 198: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
-	149, // [149:199] is the sub-list for method output_type
-	99,  // [99:149] is the sub-list for method input_type
-	99,  // [99:99] is the sub-list for extension type_name
-	99,  // [99:99] is the sub-list for extension extendee
-	0,   // [0:99] is the sub-list for field type_name
+	146, // 34: postern.admin.v1.ListDnsFaultsResponse.node_hits:type_name -> postern.outage.v1.Hits
+	41,  // 35: postern.admin.v1.ClearDnsFaultsResponse.cleared:type_name -> postern.admin.v1.DnsFault
+	58,  // 36: postern.admin.v1.EnsureClientResponse.mappings:type_name -> postern.admin.v1.AddressMapping
+	147, // 37: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
+	130, // 38: postern.admin.v1.EnsureClientResponse.inbound_resolvers:type_name -> postern.admin.v1.EnsureClientResponse.InboundResolversEntry
+	148, // 39: postern.admin.v1.EnsureClientResponse.balancer_sockets:type_name -> postern.state.v1.BalancerSocket
+	51,  // 40: postern.admin.v1.EnsureClientResponse.real_network:type_name -> postern.admin.v1.RealNetwork
+	131, // 41: postern.admin.v1.RealNetwork.endpoint_ports:type_name -> postern.admin.v1.RealNetwork.EndpointPortsEntry
+	149, // 42: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
+	147, // 43: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
+	63,  // 44: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
+	58,  // 45: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
+	62,  // 46: postern.admin.v1.KeepServerResponse.remote_clients:type_name -> postern.admin.v1.RemoteClient
+	61,  // 47: postern.admin.v1.KeepServerResponse.decisions:type_name -> postern.admin.v1.ClientDecision
+	147, // 48: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
+	150, // 49: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
+	151, // 50: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
+	150, // 51: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
+	132, // 52: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
+	152, // 53: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
+	153, // 54: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
+	133, // 55: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
+	154, // 56: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
+	89,  // 57: postern.admin.v1.AccessComparison.doubts:type_name -> postern.admin.v1.Doubt
+	134, // 58: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
+	135, // 59: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
+	75,  // 60: postern.admin.v1.GetCanaryCountsResponse.access:type_name -> postern.admin.v1.AccessComparison
+	155, // 61: postern.admin.v1.ReadRequestsRequest.cache_check:type_name -> postern.edge.v1.CacheCheck
+	79,  // 62: postern.admin.v1.ReadRequestsResponse.requests:type_name -> postern.admin.v1.ServedRequest
+	156, // 63: postern.admin.v1.GetTrafficResponse.traffic:type_name -> postern.edge.v1.Traffic
+	136, // 64: postern.admin.v1.GetTrafficResponse.unreached:type_name -> postern.admin.v1.GetTrafficResponse.UnreachedEntry
+	157, // 65: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
+	137, // 66: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
+	138, // 67: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
+	158, // 68: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
+	86,  // 69: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
+	139, // 70: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
+	159, // 71: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
+	140, // 72: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
+	93,  // 73: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
+	1,   // 74: postern.admin.v1.ExplainConnectionResponse.verdict:type_name -> postern.admin.v1.Verdict
+	141, // 75: postern.admin.v1.ExplainConnectionResponse.unasked_edges:type_name -> postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
+	90,  // 76: postern.admin.v1.ExplainConnectionResponse.survey:type_name -> postern.admin.v1.Survey
+	89,  // 77: postern.admin.v1.ExplainConnectionResponse.doubts:type_name -> postern.admin.v1.Doubt
+	92,  // 78: postern.admin.v1.Survey.dependencies:type_name -> postern.admin.v1.Dependency
+	160, // 79: postern.admin.v1.Survey.routing:type_name -> postern.dns.v1.Routing
+	92,  // 80: postern.admin.v1.Survey.client:type_name -> postern.admin.v1.Dependency
+	91,  // 81: postern.admin.v1.Survey.client_vpc_subnets:type_name -> postern.admin.v1.SurveyedSubnet
+	0,   // 82: postern.admin.v1.Dependency.kind:type_name -> postern.admin.v1.DependencyKind
+	94,  // 83: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
+	150, // 84: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
+	161, // 85: postern.admin.v1.Hop.reason:type_name -> postern.hop.v1.Reason
+	97,  // 86: postern.admin.v1.ListLabelsResponse.labels:type_name -> postern.admin.v1.Label
+	100, // 87: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
+	100, // 88: postern.admin.v1.ListWarningsResponse.gaps:type_name -> postern.admin.v1.Warning
+	38,  // 89: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
+	103, // 90: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
+	142, // 91: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	5,   // 92: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
+	162, // 93: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
+	108, // 94: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
+	109, // 95: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
+	118, // 96: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
+	118, // 97: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
+	163, // 98: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
+	164, // 99: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
+	2,   // 100: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
+	9,   // 101: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
+	12,  // 102: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
+	14,  // 103: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
+	16,  // 104: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
+	18,  // 105: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
+	21,  // 106: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
+	23,  // 107: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
+	25,  // 108: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
+	27,  // 109: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
+	31,  // 110: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
+	33,  // 111: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
+	35,  // 112: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
+	37,  // 113: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
+	42,  // 114: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
+	44,  // 115: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
+	47,  // 116: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
+	49,  // 117: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
+	52,  // 118: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
+	54,  // 119: postern.admin.v1.Admin.RouteFunctionCall:input_type -> postern.admin.v1.RouteFunctionCallRequest
+	56,  // 120: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
+	59,  // 121: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
+	64,  // 122: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
+	66,  // 123: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
+	68,  // 124: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
+	70,  // 125: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
+	72,  // 126: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
+	74,  // 127: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
+	80,  // 128: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
+	77,  // 129: postern.admin.v1.Admin.ReadRequests:input_type -> postern.admin.v1.ReadRequestsRequest
+	165, // 130: postern.admin.v1.Admin.ListFlows:input_type -> postern.admin.v1.ListFlowsRequest
+	166, // 131: postern.admin.v1.Admin.ReportFlows:input_type -> postern.admin.v1.ReportFlowsRequest
+	167, // 132: postern.admin.v1.Admin.CheckFlows:input_type -> postern.admin.v1.CheckFlowsRequest
+	168, // 133: postern.admin.v1.Admin.WatchOutages:input_type -> postern.admin.v1.WatchOutagesRequest
+	82,  // 134: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
+	84,  // 135: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
+	87,  // 136: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
+	169, // 137: postern.admin.v1.Admin.Check:input_type -> postern.admin.v1.CheckRequest
+	95,  // 138: postern.admin.v1.Admin.ListLabels:input_type -> postern.admin.v1.ListLabelsRequest
+	98,  // 139: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
+	101, // 140: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
+	106, // 141: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
+	110, // 142: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
+	116, // 143: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
+	112, // 144: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
+	114, // 145: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
+	121, // 146: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
+	119, // 147: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
+	170, // 148: postern.admin.v1.Admin.LoadExisting:input_type -> postern.admin.v1.LoadExistingRequest
+	104, // 149: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
+	7,   // 150: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
+	10,  // 151: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
+	13,  // 152: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
+	15,  // 153: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
+	17,  // 154: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
+	19,  // 155: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
+	22,  // 156: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
+	24,  // 157: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
+	26,  // 158: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
+	28,  // 159: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
+	32,  // 160: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
+	34,  // 161: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
+	36,  // 162: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
+	40,  // 163: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
+	43,  // 164: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
+	45,  // 165: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
+	48,  // 166: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
+	50,  // 167: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
+	53,  // 168: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
+	55,  // 169: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
+	57,  // 170: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
+	60,  // 171: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
+	65,  // 172: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
+	67,  // 173: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
+	69,  // 174: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
+	71,  // 175: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
+	73,  // 176: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
+	76,  // 177: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
+	81,  // 178: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
+	78,  // 179: postern.admin.v1.Admin.ReadRequests:output_type -> postern.admin.v1.ReadRequestsResponse
+	171, // 180: postern.admin.v1.Admin.ListFlows:output_type -> postern.admin.v1.ListFlowsResponse
+	172, // 181: postern.admin.v1.Admin.ReportFlows:output_type -> postern.admin.v1.ReportFlowsResponse
+	173, // 182: postern.admin.v1.Admin.CheckFlows:output_type -> postern.admin.v1.CheckFlowsResponse
+	174, // 183: postern.admin.v1.Admin.WatchOutages:output_type -> postern.admin.v1.WatchOutagesResponse
+	83,  // 184: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
+	85,  // 185: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
+	88,  // 186: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
+	175, // 187: postern.admin.v1.Admin.Check:output_type -> postern.admin.v1.CheckResponse
+	96,  // 188: postern.admin.v1.Admin.ListLabels:output_type -> postern.admin.v1.ListLabelsResponse
+	99,  // 189: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
+	102, // 190: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
+	107, // 191: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
+	111, // 192: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
+	117, // 193: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
+	113, // 194: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
+	115, // 195: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
+	122, // 196: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
+	120, // 197: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
+	176, // 198: postern.admin.v1.Admin.LoadExisting:output_type -> postern.admin.v1.LoadExistingResponse
+	105, // 199: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
+	150, // [150:200] is the sub-list for method output_type
+	100, // [100:150] is the sub-list for method input_type
+	100, // [100:100] is the sub-list for extension type_name
+	100, // [100:100] is the sub-list for extension extendee
+	0,   // [0:100] is the sub-list for field type_name
 }
 
 func init() { file_postern_admin_v1_admin_proto_init() }
@@ -10021,6 +10075,7 @@ func file_postern_admin_v1_admin_proto_init() {
 	file_postern_admin_v1_existing_proto_init()
 	file_postern_admin_v1_flow_proto_init()
 	file_postern_admin_v1_admin_proto_msgTypes[28].OneofWrappers = []any{}
+	file_postern_admin_v1_admin_proto_msgTypes[39].OneofWrappers = []any{}
 	file_postern_admin_v1_admin_proto_msgTypes[77].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

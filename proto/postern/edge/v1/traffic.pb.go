@@ -9,6 +9,7 @@
 package edgev1
 
 import (
+	v1 "github.com/posternhq/postern/proto/postern/outage/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -28,8 +29,10 @@ type TrafficQuery struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Select the requests to the APIs of one account and of one region. An empty field matches all. Requests
 	// that matched no API belong to no account and no region.
-	Account       string `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
-	Region        string `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"`
+	Account string `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
+	Region  string `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"`
+	// Whether to report the hits of the current outages.
+	WithHits      bool `protobuf:"varint,3,opt,name=with_hits,json=withHits,proto3" json:"with_hits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -78,13 +81,22 @@ func (x *TrafficQuery) GetRegion() string {
 	return ""
 }
 
+func (x *TrafficQuery) GetWithHits() bool {
+	if x != nil {
+		return x.WithHits
+	}
+	return false
+}
+
 // Traffic counts requests by the interval of time in which they ended.
 type Traffic struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The intervals in which any request ended, oldest first.
 	Intervals []*TrafficInterval `protobuf:"bytes,1,rep,name=intervals,proto3" json:"intervals,omitempty"`
 	// The outages that were in force in the same minutes. A query for one account gets none.
-	Outages       []*OutagePeriod `protobuf:"bytes,200,rep,name=outages,proto3" json:"outages,omitempty"`
+	Outages []*OutagePeriod `protobuf:"bytes,200,rep,name=outages,proto3" json:"outages,omitempty"`
+	// It is set if the query asks for it, except by releases before 1.6.0.
+	Hits          *v1.Hits `protobuf:"bytes,201,opt,name=hits,proto3" json:"hits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -129,6 +141,13 @@ func (x *Traffic) GetIntervals() []*TrafficInterval {
 func (x *Traffic) GetOutages() []*OutagePeriod {
 	if x != nil {
 		return x.Outages
+	}
+	return nil
+}
+
+func (x *Traffic) GetHits() *v1.Hits {
+	if x != nil {
+		return x.Hits
 	}
 	return nil
 }
@@ -681,13 +700,15 @@ var File_postern_edge_v1_traffic_proto protoreflect.FileDescriptor
 
 const file_postern_edge_v1_traffic_proto_rawDesc = "" +
 	"\n" +
-	"\x1dpostern/edge/v1/traffic.proto\x12\x0fpostern.edge.v1\"@\n" +
+	"\x1dpostern/edge/v1/traffic.proto\x12\x0fpostern.edge.v1\x1a\x1epostern/outage/v1/outage.proto\"]\n" +
 	"\fTrafficQuery\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x16\n" +
-	"\x06region\x18\x02 \x01(\tR\x06region\"\x83\x01\n" +
+	"\x06region\x18\x02 \x01(\tR\x06region\x12\x1b\n" +
+	"\twith_hits\x18\x03 \x01(\bR\bwithHits\"\xb1\x01\n" +
 	"\aTraffic\x12>\n" +
 	"\tintervals\x18\x01 \x03(\v2 .postern.edge.v1.TrafficIntervalR\tintervals\x128\n" +
-	"\aoutages\x18\xc8\x01 \x03(\v2\x1d.postern.edge.v1.OutagePeriodR\aoutages\"p\n" +
+	"\aoutages\x18\xc8\x01 \x03(\v2\x1d.postern.edge.v1.OutagePeriodR\aoutages\x12,\n" +
+	"\x04hits\x18\xc9\x01 \x01(\v2\x17.postern.outage.v1.HitsR\x04hits\"p\n" +
 	"\fOutagePeriod\x12\x14\n" +
 	"\x05fault\x18\x01 \x01(\tR\x05fault\x12&\n" +
 	"\x0fstart_unix_nano\x18\x02 \x01(\x03R\rstartUnixNano\x12\"\n" +
@@ -767,20 +788,22 @@ var file_postern_edge_v1_traffic_proto_goTypes = []any{
 	(*RequestPage)(nil),     // 7: postern.edge.v1.RequestPage
 	(*RequestCount)(nil),    // 8: postern.edge.v1.RequestCount
 	nil,                     // 9: postern.edge.v1.RequestQuery.PositionsEntry
+	(*v1.Hits)(nil),         // 10: postern.outage.v1.Hits
 }
 var file_postern_edge_v1_traffic_proto_depIdxs = []int32{
-	3, // 0: postern.edge.v1.Traffic.intervals:type_name -> postern.edge.v1.TrafficInterval
-	2, // 1: postern.edge.v1.Traffic.outages:type_name -> postern.edge.v1.OutagePeriod
-	9, // 2: postern.edge.v1.RequestQuery.positions:type_name -> postern.edge.v1.RequestQuery.PositionsEntry
-	6, // 3: postern.edge.v1.RequestQuery.cache_check:type_name -> postern.edge.v1.CacheCheck
-	4, // 4: postern.edge.v1.RequestPage.position:type_name -> postern.edge.v1.FeedPosition
-	8, // 5: postern.edge.v1.RequestPage.requests:type_name -> postern.edge.v1.RequestCount
-	4, // 6: postern.edge.v1.RequestQuery.PositionsEntry.value:type_name -> postern.edge.v1.FeedPosition
-	7, // [7:7] is the sub-list for method output_type
-	7, // [7:7] is the sub-list for method input_type
-	7, // [7:7] is the sub-list for extension type_name
-	7, // [7:7] is the sub-list for extension extendee
-	0, // [0:7] is the sub-list for field type_name
+	3,  // 0: postern.edge.v1.Traffic.intervals:type_name -> postern.edge.v1.TrafficInterval
+	2,  // 1: postern.edge.v1.Traffic.outages:type_name -> postern.edge.v1.OutagePeriod
+	10, // 2: postern.edge.v1.Traffic.hits:type_name -> postern.outage.v1.Hits
+	9,  // 3: postern.edge.v1.RequestQuery.positions:type_name -> postern.edge.v1.RequestQuery.PositionsEntry
+	6,  // 4: postern.edge.v1.RequestQuery.cache_check:type_name -> postern.edge.v1.CacheCheck
+	4,  // 5: postern.edge.v1.RequestPage.position:type_name -> postern.edge.v1.FeedPosition
+	8,  // 6: postern.edge.v1.RequestPage.requests:type_name -> postern.edge.v1.RequestCount
+	4,  // 7: postern.edge.v1.RequestQuery.PositionsEntry.value:type_name -> postern.edge.v1.FeedPosition
+	8,  // [8:8] is the sub-list for method output_type
+	8,  // [8:8] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_postern_edge_v1_traffic_proto_init() }

@@ -24,7 +24,7 @@ const (
 )
 
 // Outage takes down or degrades a part of the simulated cloud. Exactly one of the fields zone, region, interfaces,
-// link and function is set. A fault of the kind `calls` has only its text.
+// link, function and api is set. A fault of the kind `calls` has only its text and began_at.
 type Outage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The fault in the syntax of `postern fault add`, such as "zone us-west-2a down".
@@ -37,8 +37,15 @@ type Outage struct {
 	Link string `protobuf:"bytes,5,opt,name=link,proto3" json:"link,omitempty"`
 	// The name of a function, or its ARN without a qualifier.
 	Function string `protobuf:"bytes,6,opt,name=function,proto3" json:"function,omitempty"`
+	// The ID of an API, or * for all APIs. If stage is set, the outage affects only that stage.
+	Api   string `protobuf:"bytes,7,opt,name=api,proto3" json:"api,omitempty"`
+	Stage string `protobuf:"bytes,8,opt,name=stage,proto3" json:"stage,omitempty"`
 	// The share of the requests that are affected, above 0 and at most 1.
 	Share float64 `protobuf:"fixed64,10,opt,name=share,proto3" json:"share,omitempty"`
+	// If set, only this many requests are affected. The share is then 0, so that releases before 1.6.0 affect no request.
+	First int64 `protobuf:"varint,14,opt,name=first,proto3" json:"first,omitempty"`
+	// As in StoredOutage. Releases before 1.6.0 have stored 0.
+	BeganAt int64 `protobuf:"varint,15,opt,name=began_at,json=beganAt,proto3" json:"began_at,omitempty"`
 	// An affected request is delayed if delay is set, and gets the status if that is set. Otherwise it gets no response.
 	DelayNanos    int64  `protobuf:"varint,11,opt,name=delay_nanos,json=delayNanos,proto3" json:"delay_nanos,omitempty"`
 	JitterNanos   int64  `protobuf:"varint,12,opt,name=jitter_nanos,json=jitterNanos,proto3" json:"jitter_nanos,omitempty"`
@@ -119,9 +126,37 @@ func (x *Outage) GetFunction() string {
 	return ""
 }
 
+func (x *Outage) GetApi() string {
+	if x != nil {
+		return x.Api
+	}
+	return ""
+}
+
+func (x *Outage) GetStage() string {
+	if x != nil {
+		return x.Stage
+	}
+	return ""
+}
+
 func (x *Outage) GetShare() float64 {
 	if x != nil {
 		return x.Share
+	}
+	return 0
+}
+
+func (x *Outage) GetFirst() int64 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
+func (x *Outage) GetBeganAt() int64 {
+	if x != nil {
+		return x.BeganAt
 	}
 	return 0
 }
@@ -255,11 +290,66 @@ func (x *StoredOutage) GetBeganAt() int64 {
 	return 0
 }
 
+// Hits counts the requests that outages have affected in one edge or node.
+type Hits struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A key consists of an outage's began_at, a space and its text.
+	ByKey map[string]int64 `protobuf:"bytes,1,rep,name=by_key,json=byKey,proto3" json:"by_key,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// The wall time at which the process began to count, in Unix nanoseconds.
+	Since         int64 `protobuf:"varint,2,opt,name=since,proto3" json:"since,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Hits) Reset() {
+	*x = Hits{}
+	mi := &file_postern_outage_v1_outage_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Hits) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Hits) ProtoMessage() {}
+
+func (x *Hits) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_outage_v1_outage_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Hits.ProtoReflect.Descriptor instead.
+func (*Hits) Descriptor() ([]byte, []int) {
+	return file_postern_outage_v1_outage_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Hits) GetByKey() map[string]int64 {
+	if x != nil {
+		return x.ByKey
+	}
+	return nil
+}
+
+func (x *Hits) GetSince() int64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
+}
+
 var File_postern_outage_v1_outage_proto protoreflect.FileDescriptor
 
 const file_postern_outage_v1_outage_proto_rawDesc = "" +
 	"\n" +
-	"\x1epostern/outage/v1/outage.proto\x12\x11postern.outage.v1\"\x8c\x02\n" +
+	"\x1epostern/outage/v1/outage.proto\x12\x11postern.outage.v1\"\xe5\x02\n" +
 	"\x06Outage\x12\x14\n" +
 	"\x05fault\x18\x01 \x01(\tR\x05fault\x12\x12\n" +
 	"\x04zone\x18\x02 \x01(\tR\x04zone\x12\x16\n" +
@@ -268,9 +358,13 @@ const file_postern_outage_v1_outage_proto_rawDesc = "" +
 	"interfaces\x18\x04 \x03(\tR\n" +
 	"interfaces\x12\x12\n" +
 	"\x04link\x18\x05 \x01(\tR\x04link\x12\x1a\n" +
-	"\bfunction\x18\x06 \x01(\tR\bfunction\x12\x14\n" +
+	"\bfunction\x18\x06 \x01(\tR\bfunction\x12\x10\n" +
+	"\x03api\x18\a \x01(\tR\x03api\x12\x14\n" +
+	"\x05stage\x18\b \x01(\tR\x05stage\x12\x14\n" +
 	"\x05share\x18\n" +
-	" \x01(\x01R\x05share\x12\x1f\n" +
+	" \x01(\x01R\x05share\x12\x14\n" +
+	"\x05first\x18\x0e \x01(\x03R\x05first\x12\x19\n" +
+	"\bbegan_at\x18\x0f \x01(\x03R\abeganAt\x12\x1f\n" +
 	"\vdelay_nanos\x18\v \x01(\x03R\n" +
 	"delayNanos\x12!\n" +
 	"\fjitter_nanos\x18\f \x01(\x03R\vjitterNanos\x12\x16\n" +
@@ -280,7 +374,14 @@ const file_postern_outage_v1_outage_proto_rawDesc = "" +
 	"\fStoredOutage\x121\n" +
 	"\x06outage\x18\x01 \x01(\v2\x19.postern.outage.v1.OutageR\x06outage\x12\x17\n" +
 	"\aends_at\x18\x02 \x01(\x03R\x06endsAt\x12\x19\n" +
-	"\bbegan_at\x18\x03 \x01(\x03R\abeganAtB?Z=github.com/posternhq/postern/proto/postern/outage/v1;outagev1b\x06proto3"
+	"\bbegan_at\x18\x03 \x01(\x03R\abeganAt\"\x91\x01\n" +
+	"\x04Hits\x129\n" +
+	"\x06by_key\x18\x01 \x03(\v2\".postern.outage.v1.Hits.ByKeyEntryR\x05byKey\x12\x14\n" +
+	"\x05since\x18\x02 \x01(\x03R\x05since\x1a8\n" +
+	"\n" +
+	"ByKeyEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01B?Z=github.com/posternhq/postern/proto/postern/outage/v1;outagev1b\x06proto3"
 
 var (
 	file_postern_outage_v1_outage_proto_rawDescOnce sync.Once
@@ -294,20 +395,23 @@ func file_postern_outage_v1_outage_proto_rawDescGZIP() []byte {
 	return file_postern_outage_v1_outage_proto_rawDescData
 }
 
-var file_postern_outage_v1_outage_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_postern_outage_v1_outage_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_postern_outage_v1_outage_proto_goTypes = []any{
 	(*Outage)(nil),       // 0: postern.outage.v1.Outage
 	(*Outages)(nil),      // 1: postern.outage.v1.Outages
 	(*StoredOutage)(nil), // 2: postern.outage.v1.StoredOutage
+	(*Hits)(nil),         // 3: postern.outage.v1.Hits
+	nil,                  // 4: postern.outage.v1.Hits.ByKeyEntry
 }
 var file_postern_outage_v1_outage_proto_depIdxs = []int32{
 	0, // 0: postern.outage.v1.Outages.outages:type_name -> postern.outage.v1.Outage
 	0, // 1: postern.outage.v1.StoredOutage.outage:type_name -> postern.outage.v1.Outage
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	4, // 2: postern.outage.v1.Hits.by_key:type_name -> postern.outage.v1.Hits.ByKeyEntry
+	3, // [3:3] is the sub-list for method output_type
+	3, // [3:3] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_postern_outage_v1_outage_proto_init() }
@@ -321,7 +425,7 @@ func file_postern_outage_v1_outage_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_outage_v1_outage_proto_rawDesc), len(file_postern_outage_v1_outage_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   3,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

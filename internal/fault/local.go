@@ -1,0 +1,147 @@
+package fault
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
+)
+
+// Local does for a cluster in one process what a supervisor does for separate processes: it holds the backend faults, and
+// counts the hits of DNS and endpoint faults. It is safe for concurrent use. A nil Local has no faults, and counts nothing.
+type Local struct {
+	mu       sync.Mutex
+	edges    []*Set
+	backends []localFault
+	// added counts all backend faults so far, so that no ID is used twice.
+	added int
+	// recordedHits holds the hits of DNS and endpoint faults, by their IDs.
+	recordedHits map[string]int64
+}
+
+type localFault struct {
+	Leased
+	// ends is zero if the fault lasts until it is cleared.
+	ends time.Time
+}
+
+// NewEdge returns the set through which an edge gets the backend faults.
+func (l *Local) NewEdge(name string) *Set {
+	if l == nil {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.edges = append(l.edges, NewSet(name))
+	return l.edges[len(l.edges)-1]
+}
+
+// Add injects a backend fault for the given time, or until it is cleared if lasts is 0.
+func (l *Local) Add(f Fault, lasts time.Duration) *adminv1.DnsFault {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.added++
+	added := localFault{Leased: Leased{ID: fmt.Sprint(Backend, "/", l.added), Fault: f}}
+	if lasts > 0 {
+		added.ends = time.Now().Add(lasts)
+		time.AfterFunc(lasts, func() { l.Clear(func(id string) bool { return id == added.ID }) })
+	}
+	l.backends = append(l.backends, added)
+	l.updateEdges()
+	return l.describe(added)
+}
+
+// List returns the backend faults, with their hits.
+func (l *Local) List() (all []*adminv1.DnsFault) {
+	if l == nil {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, f := range l.backends {
+		all = append(all, l.describe(f))
+	}
+	return all
+}
+
+// Clear ends the backend faults with matching IDs, and returns them.
+func (l *Local) Clear(matches func(id string) bool) (cleared []*adminv1.DnsFault) {
+	if l == nil {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, f := range l.backends {
+		if matches(f.ID) {
+			cleared = append(cleared, l.describe(f))
+		}
+	}
+	l.backends = slices.DeleteFunc(l.backends, func(f localFault) bool { return matches(f.ID) })
+	l.updateEdges()
+	return cleared
+}
+
+// updateEdges gives each edge the backend faults. The caller holds l.mu.
+func (l *Local) updateEdges() {
+	var faults []Leased
+	for _, f := range l.backends {
+		faults = append(faults, f.Leased)
+	}
+	for _, edge := range l.edges {
+		edge.Hold(faults...)
+	}
+}
+
+// describe returns a fault as the Admin service lists it. The caller holds l.mu.
+func (l *Local) describe(f localFault) *adminv1.DnsFault {
+	var hits int64
+	for _, edge := range l.edges {
+		hits += edge.Hits()[f.ID]
+	}
+	described := &adminv1.DnsFault{Id: f.ID, Outage: f.Fault.String(), Hits: &hits}
+	if !f.ends.IsZero() {
+		described.OutageLeftMs = max(time.Until(f.ends).Milliseconds(), 1)
+	}
+	return described
+}
+
+// BeginRecorded starts to count the hits of the DNS or endpoint fault with an ID.
+func (l *Local) BeginRecorded(id string) {
+	if l == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.recordedHits == nil {
+		l.recordedHits = map[string]int64{}
+	}
+	l.recordedHits[id] = 0
+}
+
+// HitRecorded is like Set.HitRecorded.
+func (l *Local) HitRecorded(record *statev1.DnsFault) {
+	if l == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if _, isCounted := l.recordedHits[record.GetId()]; isCounted {
+		l.recordedHits[record.GetId()]++
+	}
+}
+
+// RecordedHits returns the hits of a DNS or endpoint fault, or nil if this process has not seen the fault begin.
+func (l *Local) RecordedHits(id string) *int64 {
+	if l == nil {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if hits, isCounted := l.recordedHits[id]; isCounted {
+		return &hits
+	}
+	return nil
+}

@@ -1,0 +1,65 @@
+package outage
+
+import (
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
+)
+
+// However the requests are spread over the processes, first N affects N of them, and the hits add up to N.
+func TestFirstRequestsAreCountedTogether(t *testing.T) {
+	dir := t.TempDir()
+	var began int64
+	rapid.Check(t, func(t *rapid.T) {
+		began++
+		outages := List{{Fault: "f", Api: AllAPIs, Status: 503, First: rapid.Int64Range(1, 12).Draw(t, "first"), BeganAt: began}}
+		var affected atomic.Int64
+		var sent, hits int64
+		var tallies []*Tally
+		var clients sync.WaitGroup
+		for _, requests := range rapid.SliceOfN(rapid.IntRange(0, 8), 1, 4).Draw(t, "requests") {
+			tally := NewTally(dir, nil)
+			tallies = append(tallies, tally)
+			for range requests {
+				sent++
+				clients.Go(func() {
+					if outages.Draw(tally).Status != 0 {
+						affected.Add(1)
+					}
+				})
+			}
+		}
+		clients.Wait()
+		for _, tally := range tallies {
+			hits += tally.Report(outages).GetByKey()[Key(outages[0])]
+		}
+		if want := min(sent, outages[0].GetFirst()); affected.Load() != want || hits != want {
+			t.Errorf("%d of %d requests were affected, with %d hits, want %d", affected.Load(), sent, hits, want)
+		}
+	})
+}
+
+func TestWhoCountsAlone(t *testing.T) {
+	shared := t.TempDir()
+	for name, c := range map[string]struct {
+		dir    string
+		outage *outagev1.Outage
+	}{
+		"separate machines": {"", &outagev1.Outage{Api: AllAPIs, First: 1, Status: 503}},
+		"calls of AWS":      {shared, &outagev1.Outage{Share: 1, First: 1, Status: 503}},
+	} {
+		for range 2 {
+			tally := NewTally(c.dir, nil)
+			if first, second := (List{c.outage}).Draw(tally), (List{c.outage}).Draw(tally); first.Status != 503 || second.Status != 0 {
+				t.Errorf("%s: a process answered with %d and %d, want 503 and 0", name, first.Status, second.Status)
+			}
+		}
+		if effect := (List{c.outage}).Draw(nil); effect.Status != 0 {
+			t.Errorf("%s: a health check got the status %d", name, effect.Status)
+		}
+	}
+}

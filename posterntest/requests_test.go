@@ -1,0 +1,130 @@
+package posterntest_test
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/posternhq/postern/posterntest"
+	"github.com/posternhq/postern/test/poll"
+)
+
+// shop is an API whose backend counts its requests.
+type shop struct {
+	*posterntest.Cluster
+	url, backend string
+	served       atomic.Int64
+}
+
+func newShop(t *testing.T, edges int) *shop {
+	s := &shop{Cluster: posterntest.Options{Edges: edges}.Start(t)}
+	backend := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { s.served.Add(1) }))
+	t.Cleanup(backend.Close)
+	s.backend = backend.Listener.Addr().String()
+	s.url = deploy(t, s.Cluster, backend.URL)
+	return s
+}
+
+func (s *shop) hits(t *testing.T, fault string) int {
+	t.Helper()
+	hits, err := s.FaultHits(t.Context(), fault)
+	must(t, err)
+	return hits
+}
+
+func (s *shop) checkStatuses(t *testing.T, fault string, want ...int) {
+	t.Helper()
+	before := s.served.Load()
+	must(t, s.AddFault(t.Context(), fault))
+	var got []int
+	failed := 0
+	for _, wanted := range want {
+		status, _ := get(s.Cluster, s.url)
+		got = append(got, status)
+		if wanted != http.StatusOK {
+			failed++
+		}
+		if hits := s.hits(t, fault); hits != failed {
+			t.Errorf("%s: %d hits after the statuses %v", fault, hits, got)
+		}
+	}
+	if served := int(s.served.Load() - before); !slices.Equal(got, want) || served != len(want)-failed {
+		t.Errorf("%s: got %v, and the backend saw %d requests, want %v", fault, got, served, want)
+	}
+	must(t, s.ClearFaults(t.Context()))
+}
+
+func TestFirstRequestsOfAllEdges(t *testing.T) {
+	s := newShop(t, 2)
+	// A fault that is added again starts afresh.
+	for _, target := range []string{"shop", "shop", "shop/test", "all"} {
+		s.checkStatuses(t, "api "+target+" status 503 first 2", 503, 503, 200, 200, 200, 200)
+	}
+	for target, want := range map[string]string{"shoq": "no API with the id or the name", "shop/prod": "It has test"} {
+		if err := s.AddFault(t.Context(), "api "+target+" down"); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want an error with %q", target, err, want)
+		}
+	}
+}
+
+func TestBackendStatus(t *testing.T) {
+	s := newShop(t, 1)
+	s.checkStatuses(t, "backend "+s.backend+" status 429 first 2", 429, 429, 200)
+	s.checkStatuses(t, "backend "+s.backend+" status 500", 500, 500)
+}
+
+// A client gives up once its request has met the fault, and then repeats the request.
+func TestEffectOfAnAbandonedRequest(t *testing.T) {
+	s := newShop(t, 1)
+	for fault, runs := range map[string]int64{
+		"api shop slow 1h first 1":                  2,
+		"api shop down first 1":                     1,
+		"backend " + s.backend + " slow 1h first 1": 2,
+		"backend " + s.backend + " down first 1":    1,
+	} {
+		before := s.served.Load()
+		must(t, s.AddFault(t.Context(), fault))
+		ctx, giveUp := context.WithCancel(t.Context())
+		request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.url, nil)
+		must(t, err)
+		ended := make(chan error)
+		go func() {
+			response, err := s.Client("internet").Do(request)
+			if err == nil {
+				err = response.Body.Close()
+			}
+			ended <- err
+		}()
+		poll.Until(t, "the request has met "+fault, func() bool { return s.hits(t, fault) == 1 && s.served.Load()-before == runs-1 })
+		giveUp()
+		if err := <-ended; !errors.Is(err, context.Canceled) {
+			t.Errorf("%s: the first request ended with %v", fault, err)
+		}
+		status, _ := get(s.Cluster, s.url)
+		if served := s.served.Load() - before; status != http.StatusOK || served != runs || s.hits(t, fault) != 1 {
+			t.Errorf("%s: the retry got %d, and the backend saw %d requests, want %d", fault, status, served, runs)
+		}
+		must(t, s.ClearFaults(t.Context()))
+	}
+}
+
+func TestUnknownHitsAreAnError(t *testing.T) {
+	s := newShop(t, 2)
+	const counted, uncounted = "api shop status 503", "region us-west-2 down"
+	must(t, s.AddFault(t.Context(), counted))
+	must(t, s.AddFault(t.Context(), uncounted))
+	for _, fault := range []string{uncounted, "api shop down"} {
+		if hits, err := s.FaultHits(t.Context(), fault); err == nil {
+			t.Errorf("%s: got %d hits, want an error", fault, hits)
+		}
+	}
+	must(t, s.StopEdge(t.Context(), "edge1"))
+	if hits, err := s.FaultHits(t.Context(), counted); err == nil {
+		t.Errorf("got %d hits without those of a stopped edge, want an error", hits)
+	}
+}
