@@ -35,7 +35,7 @@ SWEEPS ?=
 # The product and its tests are pure Go; only the race detector needs C.
 export CGO_ENABLED ?= 0
 # The compiler and the linker are faster if they collect garbage only near a limit. Their output is the same, so
-# these builds share the cache with a plain go build.
+# these builds share the cache with a plain go build that has CGO_ENABLED=0.
 FAST_TOOLS := -toolexec 'env GOGC=off GOMEMLIMIT=1GiB'
 
 # The binary reports this commit. The linker sets it, because GOFLAGS may turn off the go command's own record.
@@ -85,7 +85,7 @@ JOBS ?= $(shell cores=$$(getconf _NPROCESSORS_ONLN); echo $$((cores > 6 ? cores 
 
 # `make lint` runs go vet, which would add a third to the time here.
 .PHONY: test
-test: ## Everyday: the unit tests and one cluster of real processes; needs only Go
+test: ## Everyday: the unit tests and one cluster of real processes; QUICK=./dataplane/... TESTFLAGS='-run NAME' selects some
 	@echo "go test -short: the first time this takes some minutes"
 	@$(GO) test $(FAST_TOOLS) -p $(JOBS) -short -vet=off -timeout 15m $(TESTFLAGS) $(QUICK)
 

@@ -1,6 +1,7 @@
 package readme
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -10,13 +11,14 @@ import (
 	"github.com/posternhq/postern/test/optional"
 )
 
-// runFixture writes the files of docs/guides/resilience.md that are marked with the given language and names, and runs a command in
-// their directory.
-func runFixture(t *testing.T, command, language string, names ...string) string {
+const resilienceGuide = "../../docs/guides/resilience.md"
+
+// runFixture writes the guide's API and the file that is marked with a language and a name, and runs a command in their directory.
+func runFixture(t *testing.T, command, language, name string) string {
 	t.Helper()
 	dir := t.TempDir()
-	for _, name := range names {
-		text := marked(t, "../../docs/guides/resilience.md", language+" "+name)
+	for name, language := range map[string]string{name: language, "shop.json": "json"} {
+		text := marked(t, resilienceGuide, language+" "+name)
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -27,23 +29,48 @@ func runFixture(t *testing.T, command, language string, names ...string) string 
 func TestPytestFixture(t *testing.T) {
 	// Debian installs pytest only for its own Python, which may not be the first on the PATH.
 	for _, python := range []string{"python3", "/usr/bin/python3"} {
-		if exec.CommandContext(t.Context(), python, "-c", "import pytest").Run() != nil {
+		if exec.CommandContext(t.Context(), python, "-c", "import pytest, urllib3").Run() != nil {
 			continue
 		}
-		printed := runFixture(t, python+" -m pytest -q", "python", "conftest.py", "test_backend.py")
+		printed := runFixture(t, python+" -m pytest -q", "python", "test_shop.py")
 		if !strings.Contains(printed, "1 passed") {
 			t.Errorf("the page's test did not run:\n%s", printed)
 		}
 		return
 	}
-	optional.Missing(t, "pytest is not installed")
+	optional.Missing(t, "pytest or urllib3 is not installed")
 }
 
 func TestNodeFixture(t *testing.T) {
 	optional.Tool(t, "node")
-	printed := runFixture(t, "node --test dns.test.mjs", "js", "postern.mjs", "dns.test.mjs")
+	printed := runFixture(t, "node --test", "js", "shop.test.mjs")
 	if !strings.Contains(printed, "pass 1") {
 		t.Errorf("the page's test did not run:\n%s", printed)
+	}
+}
+
+func TestDeploymentScript(t *testing.T) {
+	optional.Tool(t, "curl")
+	faulty := strings.Split(strings.TrimSpace(marked(t, resilienceGuide, "sh faults")), "\n")
+	printed := runFixture(t, fmt.Sprintf(`
+		exec 2>&1
+		export POSTERN_CLUSTER_DIR=$PWD/cluster AWS_DEFAULT_REGION=us-west-2 AWS_ACCESS_KEY_ID=test AWS_SECRET_ACCESS_KEY=test
+		trap 'postern cluster down' EXIT
+		postern cluster up --nodes 1 --ports auto --dns-profile instant --ready-file ready.json
+		export AWS_ENDPOINT_URL=http://$(sed -n 's/.*"api": *"\([^"]*\)".*/\1/p' ready.json)
+		sh -e deploy.sh
+		if %[1]s
+		then echo "the script has survived the quotas"; exit 1; fi
+		if %[2]s
+		then echo "the script has survived the late snapshots"; exit 1; fi
+		export AWS_RETRY_MODE=standard AWS_MAX_ATTEMPTS=15
+		sed 's/curl/curl --retry 6 --retry-all-errors/' deploy.sh > repaired.sh
+		postern fault add calls apigateway quotas -- postern fault add snapshots edges late 10s 5s -- sh -e repaired.sh
+	`, faulty[0], faulty[1]), "sh", "deploy.sh")
+	for _, want := range []string{"(TooManyRequestsException) when calling the ImportRestApi", "returned error: 403", " late 10s 5s: "} {
+		if !strings.Contains(printed, want) {
+			t.Errorf("the output lacks %q:\n%s", want, printed)
+		}
 	}
 }
 
