@@ -21,7 +21,7 @@ const (
 	// recheckInterval applies to a running node whose last check has failed. After an election, the clients of a former leader
 	// wait for one check of another node, and then for one of their own node.
 	recheckInterval = 250 * time.Millisecond
-	// minLostTime is the least time between the starts of two failed checks after which a node's connections may be closed.
+	// minLostTime is how long checks must have failed before a node's connections may be closed.
 	// Requests that wait at the node outlast a cut of 1.3 s, after which the node needs up to 0.4 s to reach the leader.
 	minLostTime = 1750 * time.Millisecond
 	// minPausedTime replaces minLostTime for a node that the supervisor has paused.
@@ -31,8 +31,8 @@ const (
 // nodeHealth describes a node's latest series of health checks with the same result.
 type nodeHealth struct {
 	isFailing bool
-	// firstBegan and firstEnded are the times of the first check of the series, and lastBegan is when the last check began.
-	firstBegan, firstEnded, lastBegan time.Time
+	// firstBegan and firstEnded are the times of the first check of the series, and the others those of the last check.
+	firstBegan, firstEnded, lastBegan, lastEnded time.Time
 }
 
 // record adds a check that has just ended.
@@ -41,10 +41,11 @@ func (h *nodeHealth) record(began time.Time, hasPassed bool) {
 		*h = nodeHealth{isFailing: !hasPassed, firstBegan: began, firstEnded: time.Now()}
 	}
 	h.lastBegan = began
+	h.lastEnded = time.Now()
 }
 
 func (h nodeHealth) hasFailedFor(least time.Duration) bool {
-	return h.isFailing && h.lastBegan.Sub(h.firstBegan) >= least
+	return h.isFailing && h.lastEnded.Sub(h.firstBegan) >= least
 }
 
 // failsDespite reports whether another node's checks prove that there was a leader while this node failed. All nodes fail

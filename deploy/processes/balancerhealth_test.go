@@ -52,9 +52,10 @@ func TestClientsLeaveOnlyForABetterNode(t *testing.T) {
 		failedChecks                                              int
 		isPaused, isLeaving, isOtherPaused, hasLeader, wantClosed bool
 	}{
-		"a node that is cut off":       {failedChecks: 2, hasLeader: true, wantClosed: true},
-		"a node that is stopping":      {failedChecks: 2, hasLeader: true, isLeaving: true},
-		"an election":                  {failedChecks: 2},
+		"a short cut":                  {failedChecks: 2, hasLeader: true},
+		"a node that is cut off":       {failedChecks: 3, hasLeader: true, wantClosed: true},
+		"a node that is stopping":      {failedChecks: 3, hasLeader: true, isLeaving: true},
+		"an election":                  {failedChecks: 3},
 		"a paused node in an election": {failedChecks: 2, isPaused: true, wantClosed: true},
 		"a short pause":                {failedChecks: 1, isPaused: true},
 		"all nodes are paused":         {failedChecks: 2, isPaused: true, isOtherPaused: true},
@@ -101,14 +102,18 @@ func TestBalancerFollowsANodesHealth(t *testing.T) {
 }
 
 func TestNodeIsLostAfterATimeAndNotAfterANumberOfChecks(t *testing.T) {
-	for _, interval := range []time.Duration{time.Millisecond, recheckInterval, healthInterval} {
-		var health nodeHealth
-		start := time.Now()
-		for failing := time.Duration(0); failing < 2*minLostTime; failing += interval {
-			health.record(start.Add(failing), false)
-			if got := health.hasFailedFor(minLostTime); got != (failing >= minLostTime) {
-				t.Fatalf("after checks have failed every %v for %v, hasFailedFor returns %v", interval, failing, got)
+	// A check fails at once under a cut, and only at its timeout under a black hole.
+	for _, took := range []time.Duration{time.Millisecond, recheckInterval, healthInterval} {
+		synctest.Test(t, func(t *testing.T) {
+			var health nodeHealth
+			for failing := took; failing < 2*minLostTime; failing += took {
+				began := time.Now()
+				time.Sleep(took)
+				health.record(began, false)
+				if got := health.hasFailedFor(minLostTime); got != (failing >= minLostTime) {
+					t.Fatalf("after checks of %v have failed for %v, hasFailedFor returns %v", took, failing, got)
+				}
 			}
-		}
+		})
 	}
 }
