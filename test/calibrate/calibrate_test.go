@@ -24,6 +24,8 @@ const (
 	sampleInterval = 100 * time.Millisecond
 	// realFaultTime yields 120 requests on each side, with which a difference in a quarter of the requests shows.
 	realFaultTime = 12 * time.Second
+	// harmfulLatency, in milliseconds, is below the effect of every real case.
+	harmfulLatency = 150
 )
 
 // runIfSelected runs a subtest, unless -only excludes it.
@@ -75,6 +77,9 @@ func TestCalibrate(t *testing.T) {
 				ofWitness := measured.history.underFault(witnessed[group])
 				for _, finding := range slices.Concat(measured.checkArithmetic(group), checkExperience(ofLab, ofWitness)) {
 					t.Errorf("%s: %s", group, finding)
+				}
+				if group == c.harms && len(ofWitness) > 0 && quantile(ofWitness.Latencies(), 0.95) < harmfulLatency {
+					t.Errorf("%s: the fault has not harmed the witness: %s", group, describe(ofWitness))
 				}
 				fmt.Fprintf(table, "%v\t%s\t%s\t%s\t%.0f ms\n",
 					c, group, describe(ofWitness), describe(ofLab), measured.valueOf(figure{group, recovery}))

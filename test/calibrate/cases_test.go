@@ -9,6 +9,8 @@ import (
 type calibration struct {
 	// background, if set, is a fault that lasts for the whole run.
 	background, fault string
+	// harms names the requests that must suffer in a real run. The lab and the witness would also agree if the fault did nothing.
+	harms string
 	// labRate, if set, replaces the rate of the lab's load, which otherwise equals the witness's.
 	labRate float64
 	// known, if set, is a figure that follows from the fault and the cluster's design.
@@ -31,16 +33,16 @@ const someBackend = "127.0.0.1:1"
 var realCases = []calibration{
 	// The lab reports its figures by fault, so a healthy cluster needs a fault that changes nothing for its clients.
 	{fault: "endpoints all late 1s"},
-	{background: "links clients dns delay 50ms", fault: "links clients edges delay 50ms"},
-	{fault: "links clients dns loss 30%"},
+	{background: "links clients dns delay 50ms", fault: "links clients edges delay 50ms", harms: apiCalls},
+	{fault: "links clients dns loss 30%", harms: queries},
 	// A client that repeats refused queries too eagerly disturbs the lab's other clients only at a higher rate.
-	{fault: "process dns1 kill", labRate: 30},
-	{fault: "process edges pause"},
-	{fault: "region us-west-2 down"},
-	{fault: "backend " + someBackend + " slow 200ms"},
-	{fault: "disk nodes slow 200ms"},
-	{fault: "process leader pause"},
-	{fault: "calls apigateway status 503"},
+	{fault: "process dns1 kill", labRate: 30, harms: queries},
+	{fault: "process edges pause", harms: apiCalls},
+	{fault: "region us-west-2 down", harms: apiCalls},
+	{fault: "backend " + someBackend + " slow 200ms", harms: ownCalls},
+	{fault: "disk nodes slow 200ms", harms: writes},
+	{fault: "process leader pause", harms: writes},
+	{fault: "calls apigateway status 503", harms: writes},
 }
 
 var simulatedCases = []calibration{
