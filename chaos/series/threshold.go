@@ -107,9 +107,14 @@ func (t Threshold) judge(readings []Reading) verdict.Threshold {
 	if r.isUnfinished {
 		judged.Observed = "it was at least " + r.Unit.Format(value)
 	}
+	// A time of 0 was only too short to observe.
+	isUnresolved := r.Unit == Milliseconds && value == 0 && t.limit < r.Resolution
+	if isUnresolved {
+		judged.Observed = "it was under " + r.Unit.Format(r.Resolution) + ", and the run cannot observe a shorter time"
+	}
 	order := cmp.Compare(value, t.limit)
 	switch isMet := order == 0 && t.allowsLimit || order != 0 && t.isFloor == (order > 0); {
-	case r.isUnfinished && isMet != t.isFloor:
+	case isUnresolved, r.isUnfinished && isMet != t.isFloor:
 		// The true value may lie on either side of the limit.
 	case isMet:
 		judged.Result = verdict.Held

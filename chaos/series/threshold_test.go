@@ -37,6 +37,7 @@ func TestThresholdResults(t *testing.T) {
 		{Figure: Figure{Name: "own errors during", Unit: Percent}, Value: 5},
 		{Figure: Figure{Name: "own errors after", Unit: Percent}},
 		{Figure: Figure{Name: "own recovery", Unit: Milliseconds}, Value: 3000, IsLowerBound: true, isUnfinished: true},
+		{Figure: Figure{Name: "writes stopped", Unit: Milliseconds, Resolution: 200}},
 		// This recovery has come with the end of the fault.
 		{Figure: Figure{Name: "writes recovery", Unit: Milliseconds}, Value: 3000, IsLowerBound: true},
 		{Figure: Figure{Name: "own rate during", Unit: PerSecond}, Value: 20, Spread: &measure.Spread{Lowest: 8, Highest: 20}},
@@ -55,6 +56,8 @@ func TestThresholdResults(t *testing.T) {
 		"writes recovery < 2500ms": verdict.Deviated,
 		"own rate during >= 8/s":   verdict.Held,
 		"own rate during > 10/s":   verdict.Deviated,
+		"writes stopped < 10ms":    verdict.NotChecked,
+		"writes stopped < 200ms":   verdict.Held,
 		"dns errors during < 1%":   verdict.NotChecked,
 	} {
 		threshold, err := ParseThreshold(text, &experiment.Experiment{})

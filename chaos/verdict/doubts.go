@@ -57,7 +57,8 @@ func judgedPeriod(j *runner.Journal) usertraffic.Period {
 func addFailureDoubt(result *evidence.Result, j *runner.Journal, seen *usertraffic.Coverage) {
 	if failed := untoleratedErrors(j, seen, judgedPeriod(j)); failed > 0 {
 		result.AddDoubt("failed-requests", "%d of your %s failed, and no probe tolerates that. "+
-			"Add a probe such as {type: probe, name: errors, tolerance: [0, 5], provider: {type: postern, errors: own}}.",
+			"Add --threshold 'own errors during < 5%%', or a probe such as "+
+			"{type: probe, name: errors, tolerance: [0, 5], provider: {type: postern, errors: own}}.",
 			failed, wording.Counted(seen.Requests, "request"))
 	}
 }

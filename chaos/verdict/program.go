@@ -38,6 +38,13 @@ func (p *Program) judge(e *experiment.Experiment, j *runner.Journal) (judged tra
 		judged.findings = append(judged.findings, Finding{Kind: "step", Name: name, Result: NotTested,
 			Why: "your program's connections led only to other edges; to make the fault certain, apply it to all edges, or use --edges 1"})
 	}
+	for _, f := range t.faults {
+		// The built-in load calls APIs too, so the fault's hits prove nothing about the program.
+		if provider := f.step.PosternProvider(); provider != nil && provider.Fault.Kind == fault.API && p.AtEdges.Requests == 0 {
+			judged.findings = append(judged.findings, Finding{Kind: "step", Name: f.step.Name(), Result: NotTested,
+				Why: "no request of your program reached an API; pass it {{url}}, and check that it calls that URL"})
+		}
+	}
 	if p.Exit == nil {
 		return judged
 	}

@@ -23,12 +23,16 @@ func TestThresholds(t *testing.T) {
 	}
 	const question = "extensions: [{name: postern, question: true, client: {command: [curl]}}]"
 	method := steps{timed}
+	bypassing := besideAFailure(true)
+	bypassing.Program.AtEdges = &usertraffic.Coverage{}
+	breakAPIs := inject("apis", "fault: api all status 503, for: 2s").pausing(1, 4)
 	checkStories(t, map[string]story{
 		"a met threshold":         {method: method, cfg: limited(Held), says: `"x < 1%" was met`, omits: "not judged"},
 		"a missed threshold":      {method: method, cfg: limited(Held, Deviated), code: 1, says: "was missed: it was 5%"},
 		"an unmeasured figure":    {method: method, cfg: limited(Held, NotChecked), code: 2, says: "could not be judged"},
 		"a fault without hits":    {method: method, missed: true, cfg: limited(Held), code: 2, says: "hit nothing"},
 		"a dry fault":             {method: steps{timed.dry()}, cfg: limited(Held), code: 2, says: "all dry"},
+		"a client without an API": {more: question, method: steps{breakAPIs}, cfg: bypassing, code: 2, says: "pass it {{url}}"},
 		"failures that it judges": {more: question, method: method, cfg: besideAFailure(true), says: "was met"},
 		"failures that it misses": {more: question, method: method, cfg: besideAFailure(false), code: 2, says: "--accept failed-requests"},
 	})
