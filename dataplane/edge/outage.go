@@ -159,7 +159,7 @@ func (q *request) injectResponse(effect outage.Effect) verdict {
 
 // previewOutages decides as sufferOutages does. If an outage fails only some requests, it follows the others.
 func (q *request) previewOutages(find outageFinder) verdict {
-	failing := find(q, q.snapshot.Table).Where(func(o *outagev1.Outage) bool { return o.GetDelayNanos() == 0 })
+	failing := q.probe.tally.Remaining(find(q, q.snapshot.Table)).Where(func(o *outagev1.Outage) bool { return o.GetDelayNanos() == 0 })
 	for _, o := range failing {
 		if o.GetShare() < 1 {
 			q.probe.partial = describePartial(o)
@@ -171,7 +171,7 @@ func (q *request) previewOutages(find outageFinder) verdict {
 
 // previewFunctionOutages decides for the outages of the function that a dry run would call.
 func (q *request) previewFunctionOutages() verdict {
-	outages := q.snapshot.Outages().OfFunction(q.probe.backend.GetFunctionArn())
+	outages := q.probe.tally.Remaining(q.snapshot.Outages().OfFunction(q.probe.backend.GetFunctionArn()))
 	switch all, some := outages.Failing(q.method.Integration.Timeout); {
 	case all.GetDelayNanos() > 0:
 		q.reason = describeDelay(all) + " beyond the integration's timeout"
@@ -201,11 +201,11 @@ func (q *request) previewFunctionOutages() verdict {
 }
 
 func describePathDelays(q *request) (subject, detail string) {
-	return "", describeDelays(pathOutages(q, q.snapshot.Table))
+	return "", describeDelays(q.probe.tally.Remaining(pathOutages(q, q.snapshot.Table)))
 }
 
 func describeAPIDelays(q *request) (subject, detail string) {
-	return "", describeDelays(apiOutages(q, q.snapshot.Table))
+	return "", describeDelays(q.probe.tally.Remaining(apiOutages(q, q.snapshot.Table)))
 }
 
 // describeDelays names an outage that slows the request down.

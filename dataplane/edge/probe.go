@@ -18,6 +18,7 @@ import (
 	"github.com/posternhq/postern/internal/aws/sigv4"
 	"github.com/posternhq/postern/internal/aws/tlspolicy"
 	"github.com/posternhq/postern/internal/headerlines"
+	"github.com/posternhq/postern/internal/outage"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	hopv1 "github.com/posternhq/postern/proto/postern/hop/v1"
 )
@@ -25,6 +26,8 @@ import (
 // probe holds the state of a dry run. A dry run takes the same steps as a real request, but it calls no authorizer
 // and no backend, and it appears in no log, metric or limit.
 type probe struct {
+	// tally knows the outages whose first requests are over. It may be nil.
+	tally *outage.Tally
 	// signer is the identity whose signature the request would carry, or nil.
 	signer *compile.Caller
 	// writtenNames holds the spelling of the header names, as http1.WrittenNames returns it.
@@ -253,6 +256,7 @@ func (e *Edge) newProbeRequest(m *edgev1.Probe) (*request, *http.Request, error)
 		}
 	}
 	p := &probe{
+		tally:               e.cfg.Tally,
 		writtenNames:        writtenNames,
 		bodyUnknown:         slices.Contains(methodsWithBody, r.Method),
 		backendStatus:       int(m.GetBackendStatus()),

@@ -134,6 +134,18 @@ func (t *Tally) Hit(o *outagev1.Outage) {
 	}
 }
 
+// Remaining returns the outages that can still affect a request.
+func (t *Tally) Remaining(outages List) List {
+	return outages.Where(func(o *outagev1.Outage) bool {
+		if t == nil || o.GetFirst() == 0 {
+			return true
+		}
+		c := t.countOf(o)
+		shared, err := os.Stat(c.file)
+		return !c.IsUsedUp(o) && (err != nil || shared.Size() < o.GetFirst())
+	})
+}
+
 // Report returns the hits of some outages.
 func (t *Tally) Report(outages List) *outagev1.Hits {
 	report := &outagev1.Hits{ByKey: map[string]int64{}}

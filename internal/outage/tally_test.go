@@ -35,6 +35,9 @@ func TestFirstRequestsAreCountedTogether(t *testing.T) {
 		}
 		clients.Wait()
 		for _, tally := range tallies {
+			if remains := len(tally.Remaining(outages)) > 0; remains != (sent < outages[0].GetFirst()) {
+				t.Errorf("after %d requests, the outage remains = %t", sent, remains)
+			}
 			hits += tally.Report(outages).GetByKey()[Key(outages[0])]
 		}
 		if want := min(sent, outages[0].GetFirst()); affected.Load() != want || hits != want {

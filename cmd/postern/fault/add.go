@@ -174,6 +174,9 @@ func (c *addCmd) Run(ctx context.Context, g *cli.Globals) error {
 			return err
 		}
 	}
+	if wanted.Kind == fault.Backend && wanted.First > 0 {
+		noteSeparateCounts(g, wanted)
+	}
 	if g.Output == "json" {
 		cli.JSON(g.Stdout, added)
 	}

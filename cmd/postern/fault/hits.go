@@ -30,3 +30,7 @@ func describeHits(f fault.Fault, ended faults.Active) string {
 	}
 	return cli.Counted(int(*ended.Hits), "hit")
 }
+
+func noteSeparateCounts(g *cli.Globals, f fault.Fault) {
+	cli.Fprintf(g.Stderr, "note: each edge counts the first %d by itself\n", f.First)
+}

@@ -37,7 +37,7 @@ func (c *addCmd) record(
 		return held, nil, err
 	}
 	if added.CountsSeparately {
-		cli.Fprintf(g.Stderr, "note: on this cluster, each edge counts the first %d by itself\n", wanted.First)
+		noteSeparateCounts(g, wanted)
 	}
 	held.ID = added.Fault.ID
 	return held, record{client, added.Fault}, nil

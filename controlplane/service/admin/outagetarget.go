@@ -88,6 +88,9 @@ func resolveAPI(scope lookup.Scope, f fault.Fault, o *outagev1.Outage) error {
 			_, err = lookup.Stage(scope.View, api, o.GetStage())
 		}
 	}
+	if api == nil && lookup.IsNotFound(err) {
+		return apierr.NotFound("%s. The target all selects every API, including the {{url}} of an experiment", apierr.FromGRPC(err).Message)
+	}
 	o.Api = api.GetKey().GetId()
 	return err
 }
