@@ -76,6 +76,21 @@ func TestBackendStatus(t *testing.T) {
 	s := newShop(t, 1)
 	s.checkStatuses(t, "backend "+s.backend+" status 429 first 2", 429, 429, 200)
 	s.checkStatuses(t, "backend "+s.backend+" status 500", 500, 500)
+	s.url = deploy(t, s.Cluster, "http://"+strings.Replace(s.backend, "127.0.0.1", "localhost", 1))
+	s.checkStatuses(t, "backend "+s.backend+" status 503 first 1", 503, 200)
+	s.checkStatuses(t, "backend "+s.backend+" refuse first 2", 504, 504, 200)
+}
+
+func TestResetEndsBackendFaults(t *testing.T) {
+	cluster := posterntest.Start(t)
+	const fault = "backend 127.0.0.1:9 refuse"
+	must(t, cluster.AddFault(t.Context(), fault))
+	response, err := http.Post(cluster.URL+"/_postern/reset", "", nil)
+	must(t, err)
+	must(t, response.Body.Close())
+	if _, err := cluster.FaultHits(t.Context(), fault); err == nil || !strings.Contains(err.Error(), "not active") {
+		t.Errorf("after a reset with the status %d, FaultHits returns the error %v", response.StatusCode, err)
+	}
 }
 
 // A client gives up once its request has met the fault, and then repeats the request.

@@ -1,5 +1,7 @@
 package fault
 
+import "strings"
+
 // selectFaults decides which backend faults affect a new connection or the next request on a connection, and lists the others
 // in to.spared. The effect Refuse counts only new connections, and the other effects count only requests.
 func (s *state) selectFaults(to *peer, isDial bool) {
@@ -9,16 +11,17 @@ func (s *state) selectFaults(to *peer, isDial bool) {
 			continue
 		}
 		var applies bool
-		switch c.Fault.Effect {
-		case Refuse:
-			applies = !c.IsUsedUp(c.rule) && (!isDial || c.Selects(c.rule))
-		case Cut:
-			// Only a long response is a hit.
-			applies = !isDial && c.Selects(c.rule)
-		case Slow, Down:
-			if applies = !isDial && c.Selects(c.rule); applies {
+		switch effect := c.Fault.Effect; {
+		case effect == Respond, effect == Down && isDial:
+		case isDial == (effect == Refuse):
+			applies = c.Selects(c.rule)
+			// A refusal and a cut count their hits when they break the connection.
+			if applies && (effect == Slow || effect == Down) {
 				c.Hit()
 			}
+		default:
+			// A handshake, and a connection that is already open, suffer with the request that will be counted.
+			applies = !c.Fault.IsPartial() && !c.IsUsedUp(c.rule)
 		}
 		if !applies {
 			to.spared = append(to.spared, c.ID)
@@ -46,7 +49,8 @@ func (s *Set) BackendStatus(address string) int {
 		return 0
 	}
 	for _, c := range now.counters {
-		if c.Fault.Effect == Respond && c.Fault.Address == address && c.Selects(c.rule) {
+		isTarget := c.Fault.Address == address || c.Fault.Address == strings.Replace(address, "localhost:", "127.0.0.1:", 1)
+		if c.Fault.Effect == Respond && isTarget && c.Selects(c.rule) {
 			c.Hit()
 			return c.Fault.Status
 		}
@@ -54,13 +58,24 @@ func (s *Set) BackendStatus(address string) int {
 	return 0
 }
 
-// asks reports whether writing data starts a new request. A TLS handshake record does not. Neither does
-// further data of a request whose response has not begun. Only Write calls asks.
+// asks reports whether writing data starts a new request. Further data of a request whose response has not begun does not.
+// Only Write calls asks.
 func (s *stream) asks(data []byte) bool {
-	const changeCipherSpec, handshake = 20, 22
-	if len(data) == 0 || data[0] == changeCipherSpec || data[0] == handshake || s.asked && s.answered.Load() == 0 {
+	if len(data) == 0 || isTLSControl(data) || s.asked && s.answered.Load() == 0 {
 		return false
 	}
 	s.asked = true
 	return true
+}
+
+// isTLSControl reports whether data belongs to the handshake or the end of a TLS connection.
+func isTLSControl(data []byte) bool {
+	const changeCipherSpec, alert, handshake, applicationData = 20, 21, 22, 23
+	// TLS 1.3 disguises an alert as application data. No request is that short.
+	const encryptedAlertSize = 24
+	switch data[0] {
+	case changeCipherSpec, alert, handshake:
+		return true
+	}
+	return data[0] == applicationData && len(data) == encryptedAlertSize
 }

@@ -1,13 +1,20 @@
 package fault
 
 import (
+	"crypto/tls"
 	"errors"
 	"io"
+	"maps"
 	"net"
+	"net/http"
+	"net/http/httptest"
+	"slices"
 	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/posternhq/postern/internal/netx"
 )
 
 // Only the first requests have their connections refused, and open connections break.
@@ -68,4 +75,40 @@ func TestFirstSlow(t *testing.T) {
 		}
 		s.Put()
 	})
+}
+
+func TestEndOfATLSConnectionIsNoRequest(t *testing.T) {
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	server.StartTLS()
+	defer server.Close()
+	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
+		s := NewSet("edge1")
+		s.Hold(must(t, "backend "+server.Listener.Addr().String()+" slow 1ms")...)
+		for range 3 {
+			raw, err := Network(netx.Host(), s).Dial(t.Context(), "tcp", server.Listener.Addr().String())
+			if err != nil {
+				t.Fatal(err)
+			}
+			conn := tls.Client(raw, &tls.Config{InsecureSkipVerify: true, MaxVersion: version})
+			_, _ = io.WriteString(conn, "GET / HTTP/1.0\r\n\r\n")
+			if _, err := io.ReadAll(conn); err != nil {
+				t.Fatal(err)
+			}
+			conn.Close()
+		}
+		if hits := slices.Collect(maps.Values(s.Hits())); !slices.Equal(hits, []int64{3}) {
+			t.Errorf("%s: got the hits %v for 3 requests", tls.VersionName(version), hits)
+		}
+	}
+}
+
+func TestOnlyTheNewestOfEqualOutagesIsHit(t *testing.T) {
+	const text = "api orders status 503 first 2"
+	f := must(t, text)[0].Fault
+	s := NewSet("edge1")
+	s.Hold(Leased{"old", f}, Leased{"new", f})
+	s.HitOutage(text)
+	if hits := s.Hits(); !maps.Equal(hits, map[string]int64{"new": 1}) {
+		t.Errorf("got the hits %v, want one of the new outage", hits)
+	}
 }

@@ -13,6 +13,8 @@ type effects struct {
 
 	cut, blackhole bool
 	delay, jitter  time.Duration
+	// answer is the backend's extra response time, in addition to the link's delay.
+	answer, answerJitter time.Duration
 	// rate is the bandwidth limit in bytes per second, or 0 for no limit.
 	rate int64
 	// breakAfter is the number of response bytes after which the connection is cut. Zero means never.
@@ -39,7 +41,10 @@ func (e *effects) add(c *counter) {
 		e.cut = true
 	case Blackhole, Firewall, Down:
 		e.blackhole = true
-	case Delay, Slow:
+	case Slow:
+		e.answer += f.Time
+		e.answerJitter += f.Jitter
+	case Delay:
 		e.delay += f.Time
 		e.jitter += f.Jitter
 	case Loss:
@@ -229,13 +234,14 @@ func (s *schedule) at(e *effects, now time.Time, n int) time.Time {
 		s.free = s.free.Add(time.Duration(float64(n) / float64(e.rate) * float64(time.Second)))
 		now = s.free
 	}
-	return now.Add(s.travel(e))
+	return now.Add(s.travel(e) + s.vary(e.answer, e.answerJitter))
 }
 
-func (s *schedule) travel(e *effects) time.Duration {
-	d := e.delay
-	if e.jitter > 0 {
-		d += time.Duration(float64(e.jitter) * (2*s.random.Float64() - 1))
+func (s *schedule) travel(e *effects) time.Duration { return s.vary(e.delay, e.jitter) }
+
+func (s *schedule) vary(d, jitter time.Duration) time.Duration {
+	if jitter > 0 {
+		d += time.Duration(float64(jitter) * (2*s.random.Float64() - 1))
 	}
 	return max(d, 0)
 }

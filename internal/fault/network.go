@@ -181,8 +181,8 @@ func (n *network) Dial(ctx context.Context, network, address string, opts ...net
 		return n.dialled(inner, packets, to), nil
 	}
 	conn := n.stream(inner, to)
-	if p := conn.path.Load(); p.cut() {
-		p.refused()
+	if conn.path.Load().cut() {
+		// The stream has counted the hit.
 		conn.Close()
 		refused := os.NewSyscallError("connect", syscall.ECONNREFUSED)
 		return nil, &net.OpError{Op: "dial", Net: network, Addr: hostPort(address), Err: refused}

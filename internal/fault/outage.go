@@ -3,6 +3,7 @@ package fault
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -93,7 +94,17 @@ func (f Fault) NeedsTally() bool {
 // IsOfAllAPIs reports whether the fault has the kind API and the target all.
 func (f Fault) IsOfAllAPIs() bool { return f.Kind == API && f.On[0] == all }
 
-// HitOutage counts a request that the outage with this text has affected.
+// HitOutage counts a request that the outage with this text has affected. Of equal outages, only the newest is in force.
 func (s *Set) HitOutage(text string) {
-	s.hitIf(func(f Fault) bool { return f.IsOutage() && f.String() == text })
+	if s == nil {
+		return
+	}
+	if now := s.now.Load(); now != nil {
+		for _, c := range slices.Backward(now.counters) {
+			if c.rule.GetFault() == text {
+				c.Hit()
+				return
+			}
+		}
+	}
 }

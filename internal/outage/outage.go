@@ -159,7 +159,8 @@ func (l List) Draw(tally *Tally) Effect {
 	var effect Effect
 	for _, o := range l {
 		// Only one outage can replace the response, and a hit must stand for an effect.
-		if effect.Status != 0 && o.GetStatus() != 0 || !tally.meet(o) {
+		isTooLate := effect.Status != 0 && (o.GetStatus() != 0 || o.GetFirst() > 0 && o.GetDelayNanos() == 0)
+		if isTooLate || !tally.meet(o) {
 			continue
 		}
 		effect.Fault = o.GetFault()

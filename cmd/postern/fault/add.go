@@ -269,7 +269,7 @@ func (h holder) during(ctx context.Context, do func(context.Context) error) (las
 	defer stop()
 	cleared, clearErr := h.client.ClearFaults(ending, supervision.Unwanted{IDs: []string{h.fault.ID}})
 	for _, f := range cleared.Cleared {
-		last = faults.Active{Hits: f.KnownHits(), HitsIncomplete: len(cleared.Silent) > 0}
+		last = faults.Active{ID: f.ID, Hits: f.KnownHits(), HitsIncomplete: len(cleared.Silent) > 0}
 	}
 	return last, errors.Join(err, clearErr)
 }

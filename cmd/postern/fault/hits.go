@@ -21,6 +21,8 @@ func describeHits(f fault.Fault, ended faults.Active) string {
 	switch {
 	case !f.CountsHits():
 		return "its hits are not counted, because it drops whole connections"
+	case ended.ID == "":
+		return "its hits are unknown, because it was cleared or replaced meanwhile, or the cluster does not respond"
 	case ended.Hits == nil:
 		return "this cluster has not counted its hits"
 	case ended.HitsIncomplete:

@@ -467,6 +467,9 @@ func (a *server) Reset(ctx context.Context, _ *adminv1.ResetRequest) (*adminv1.R
 		dnschange.Reset(v, txn)
 		return txn, nil
 	})
+	if err == nil {
+		a.cfg.LocalFaults.Clear(func(string) bool { return true })
+	}
 	return &adminv1.ResetResponse{Index: index}, err
 }
 
