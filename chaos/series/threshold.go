@@ -93,7 +93,7 @@ func (t Threshold) judge(readings []Reading) verdict.Threshold {
 	judged := verdict.Threshold{Probe: verdict.Probe{Name: t.text, Result: verdict.NotChecked}}
 	i := slices.IndexFunc(readings, func(r Reading) bool { return r.Name == t.Figure })
 	if i < 0 {
-		judged.Observed = fmt.Sprintf("the run has not measured %q, which needs %d requests in its period", t.Figure, measure.MinRequests)
+		judged.Observed = fmt.Sprintf("the run has not measured %q; it had too few such requests, or they missed the fault", t.Figure)
 		return judged
 	}
 	r := readings[i]
@@ -102,7 +102,8 @@ func (t Threshold) judge(readings []Reading) verdict.Threshold {
 		value = r.spread().Lowest
 	}
 	judged.Value = &value
-	judged.JudgesOwnFailures = r.group == calls.Own && r.Unit != PerSecond
+	// A median can hide that nearly half of the requests have failed.
+	judged.JudgesOwnFailures = r.group == calls.Own && r.Unit != PerSecond && !r.IsLatency
 	judged.Observed = "it was " + r.Unit.Format(value)
 	if r.isUnfinished {
 		judged.Observed = "it was at least " + r.Unit.Format(value)

@@ -32,6 +32,20 @@ func TestMistypedThresholds(t *testing.T) {
 	}
 }
 
+func TestOnlySomeThresholdsExcuseFailures(t *testing.T) {
+	for figure, want := range map[Figure]bool{
+		{Unit: Percent, group: "own"}:                       true,
+		{Unit: Milliseconds, group: "own"}:                  true,
+		{Unit: Milliseconds, group: "own", IsLatency: true}: false,
+		{Unit: PerSecond, group: "own"}:                     false,
+		{Unit: Percent, group: "edges"}:                     false,
+	} {
+		if got := (Threshold{}).judge([]Reading{{Figure: figure}}).JudgesOwnFailures; got != want {
+			t.Errorf("%+v: got %t, want %t", figure, got, want)
+		}
+	}
+}
+
 func TestThresholdResults(t *testing.T) {
 	readings := []Reading{
 		{Figure: Figure{Name: "own errors during", Unit: Percent}, Value: 5},
