@@ -25,12 +25,16 @@ func TestFaultThatMissesAProgram(t *testing.T) {
 		"a connection to the other edge":  {[]history.Line{pauseFirst}, []string{"edge2"}, failing(0, 0), true},
 		"a connection to the faulty edge": {[]history.Line{pauseFirst}, []string{"edge1", "edge2"}, failing(0, 0), false},
 		"a new connection that hangs":     {[]history.Line{pauseFirst}, []string{"edge2"}, failing(6000, 7000), false},
-		"a program that also logs":        {[]history.Line{pauseFirst}, []string{"edge2"}, both(failing(2000, 2100), failing(6000, 6100)), true},
-		"a program that calls no edge":    {[]history.Line{pauseFirst}, nil, failing(0, 0), false},
-		"a fault of a node":               {[]history.Line{faultAt(5, "process n1 kill", "n1")}, []string{"edge2"}, failing(0, 0), false},
-		"a fault of DNS":                  {[]history.Line{faultAt(5, "process dns1 kill", "dns1")}, []string{"edge2"}, failing(0, 0), false},
-		"another fault that it meets":     {[]history.Line{pauseFirst, killBoth}, []string{"edge2"}, failing(0, 0), true},
-		"each edge in turn":               {[]history.Line{pauseFirst, pauseSecond}, []string{"edge2"}, failing(0, 0), false},
+		"a program that also logs": {
+			[]history.Line{pauseFirst}, []string{"edge2"}, both(failing(2000, 2100), failing(6000, 6100)), true,
+		},
+		"a program that calls no edge": {[]history.Line{pauseFirst}, nil, failing(0, 0), false},
+		"a fault of a node":            {[]history.Line{faultAt(5, "process n1 kill", "n1")}, []string{"edge2"}, failing(0, 0), false},
+		"a fault of DNS": {
+			[]history.Line{faultAt(5, "process dns1 kill", "dns1")}, []string{"edge2"}, failing(0, 0), false,
+		},
+		"another fault that it meets": {[]history.Line{pauseFirst, killBoth}, []string{"edge2"}, failing(0, 0), true},
+		"each edge in turn":           {[]history.Line{pauseFirst, pauseSecond}, []string{"edge2"}, failing(0, 0), false},
 	} {
 		s := recordAt(history.AtClient, false, c.respond)
 		var steps []Step

@@ -111,8 +111,8 @@ func (f *Fault) findPeriods(parts []calls.Window, earlier, later []Fault) {
 	}
 }
 
-// windowOf returns the time in which a step's fault may have been in force, and its Fault line. The history has more exact times than the step,
-// which may first have waited for a leader. Faults of the user's programs are not in the history.
+// windowOf returns the time in which a step's fault may have been in force, and its Fault line. The history has more exact
+// times than the step, which may first have waited for a leader. Faults of the user's programs are not in the history.
 func (s *Set) windowOf(step Step) (w calls.Window, starts []history.Line) {
 	w = calls.Window{From: s.Offset(step.Start), To: Ongoing, IsFaulty: true}
 	if !step.Cleared.IsZero() {

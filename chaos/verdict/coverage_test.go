@@ -31,8 +31,10 @@ func TestCoverage(t *testing.T) {
 		"the period of each fault":    {method: steps{timed, lasting, in("during")}, says: under},
 		"the period of one fault":     {method: steps{timed, lasting, in("during timed")}, says: some, omits: "scope"},
 		"the period after a fault":    {method: steps{timed, in("after")}, says: later + ` | failed after the step "timed"`},
-		"a question":                  {method: steps{timed}, cfg: Config{IsAnswered: true}, says: "the run measures that effect", omits: "holds | guarantees"},
-		"a script as the fault":       {method: steps{deploy, front}, says: "actions run, and a later check holds"},
+		"a question": {
+			method: steps{timed}, cfg: Config{IsAnswered: true}, says: "the run measures that effect", omits: "holds | guarantees",
+		},
+		"a script as the fault": {method: steps{deploy, front}, says: "actions run, and a later check holds"},
 		"only a guarantee": {
 			method: steps{timed}, guarantees: oneHeld, says: "a guarantee holds under | observed: The guarantees",
 		},

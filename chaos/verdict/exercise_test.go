@@ -15,19 +15,27 @@ func TestFaultsMustTakeEffect(t *testing.T) {
 			hypothesis: steps{front}, method: steps{lasting}, missed: true, code: 2,
 			says: `missing: The method's faults | scope: The hypothesis "h" was not exercised`,
 		},
-		"a drawn fault may miss":                 {method: steps{timed}, missed: true, guarantees: oneHeld, cfg: Config{Drawn: true}},
-		"a kill needs no duration":               {hypothesis: steps{front}, method: steps{kill}},
-		"a transfer needs no duration":           {hypothesis: steps{rate}, method: steps{inject("move", "cluster: transfer n2"), rate}},
-		"a fault without a pause":                {method: steps{cut, front}, code: 2, says: "it lasted 0.0 s"},
-		"a fault of half a second":               {method: steps{cutFor("500ms").pausing(0, 0.6), front}, code: 2, says: "asks for only 500ms"},
-		"a long fault that is ended":             {hypothesis: steps{front}, method: steps{cutFor("9s")}, code: 2, says: "(Not done) | after: 9"},
+		"a drawn fault may miss":       {method: steps{timed}, missed: true, guarantees: oneHeld, cfg: Config{Drawn: true}},
+		"a kill needs no duration":     {hypothesis: steps{front}, method: steps{kill}},
+		"a transfer needs no duration": {hypothesis: steps{rate}, method: steps{inject("move", "cluster: transfer n2"), rate}},
+		"a fault without a pause":      {method: steps{cut, front}, code: 2, says: "it lasted 0.0 s"},
+		"a fault of half a second": {
+			method: steps{cutFor("500ms").pausing(0, 0.6), front}, code: 2, says: "asks for only 500ms",
+		},
+		"a long fault that is ended": {
+			hypothesis: steps{front}, method: steps{cutFor("9s")}, code: 2, says: "(Not done) | after: 9",
+		},
 		"a long fault that is ended, and a step": {method: steps{cutFor("9s"), front}, code: 2, says: "(Not tested) | it lasted 0.0 s"},
 		"most of a long fault": {
 			hypothesis: steps{front}, method: steps{cutFor("9s").pausing(0, 7)}, says: "warning | instead of 9s",
 		},
-		"a third of a short fault":               {hypothesis: steps{front}, method: steps{cutFor("1.2s").pausing(0, 0.4)}, code: 2, says: "of 1.2s"},
-		"a fault until the end":                  {method: steps{lasting, front}, omits: "warning"},
-		"a brief fault of requests":              {method: steps{refuse, front}, says: `"front" succeeded despite | warning: In the step "refuse"`},
+		"a third of a short fault": {
+			hypothesis: steps{front}, method: steps{cutFor("1.2s").pausing(0, 0.4)}, code: 2, says: "of 1.2s",
+		},
+		"a fault until the end": {method: steps{lasting, front}, omits: "warning"},
+		"a brief fault of requests": {
+			method: steps{refuse, front}, says: `"front" succeeded despite | warning: In the step "refuse"`,
+		},
 		"a brief fault of requests that misses":  {method: steps{refuse, front}, missed: true, code: 2, says: "it lasted 0.0 s"},
 		"a brief fault that only the load meets": {hypothesis: steps{rate}, method: steps{refuse}, code: 2, says: "it lasted 0.0 s"},
 		"a brief fault without a judging probe": {
@@ -40,7 +48,9 @@ func TestFaultsMustTakeEffect(t *testing.T) {
 		"a script in the rollbacks is no stand-in": {
 			hypothesis: steps{front}, method: steps{deploy.dry()}, rollbacks: steps{deploy}, code: 2, says: "nothing was broken",
 		},
-		"a dry fault and a script":         {hypothesis: steps{front}, method: steps{kill.dry(), deploy}, code: 2, says: "nothing was broken"},
+		"a dry fault and a script": {
+			hypothesis: steps{front}, method: steps{kill.dry(), deploy}, code: 2, says: "nothing was broken",
+		},
 		"a dry fault, a script and a step": {method: steps{kill.dry(), deploy, front}, code: 2, says: "its faults are all dry"},
 		"a measurement is no fault":        {hypothesis: steps{front}, method: steps{rate, deploy}},
 		"no drawn fault is injected": {

@@ -154,7 +154,9 @@ func TestRequestsThatEdgesCannotSee(t *testing.T) {
 		"a wait without an end": {
 			method: steps{lasting, latency}, cfg: waited(true), code: 2, says: "--accept unfinished-requests",
 		},
-		"an unfinished wait after a script": {method: steps{deploy.pausing(0, 5), front}, cfg: waited(true), code: 2, says: "unfinished-requests"},
+		"an unfinished wait after a script": {
+			method: steps{deploy.pausing(0, 5), front}, cfg: waited(true), code: 2, says: "unfinished-requests",
+		},
 	})
 }
 

@@ -11,8 +11,9 @@ type Commands struct {
 
 // Help is shown by `postern fault --help`.
 func (Commands) Help() string {
-	return `Injects outages of APIs, zones, regions and your resources, and faults of name servers, into any cluster. Faults of links, disks, processes, clocks,
-snapshots and certificates require a cluster that ` + "`postern cluster up`" + ` has started. On such a cluster, a fault is cleared automatically when the command that holds it exits or is killed.
+	return `Injects outages of APIs, zones, regions and your resources, and faults of name servers, into any cluster.
+Faults of links, disks, processes, clocks, snapshots and certificates need ` + "`postern cluster up`" + `. On such a cluster,
+a fault ends when the command that holds it exits or is killed.
 
 Examples:
   postern fault add api orders status 503 first 2

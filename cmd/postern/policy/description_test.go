@@ -28,34 +28,72 @@ func TestSurroundings(t *testing.T) {
 		private   = "{id: a, endpointConfiguration: {types: [PRIVATE]}, disableExecuteApiEndpoint: true, policy: {Statement: " + statement + "}}"
 	)
 	for name, c := range map[string]struct{ old, changed, access, doubt string }{
-		"the default type":         {old: service("", "", ""), changed: service("endpointType: edge,", "", "")},
-		"another public type":      {old: service("", "", ""), changed: service("endpointType: regional,", "", ""), access: "from EDGE to REGIONAL"},
-		"types in two formats":     {old: private, changed: service("", "", ""), access: "gained by callers on the internet"},
-		"a setting in one format":  {old: private, changed: definition("", "")},
-		"methods in two formats":   {old: definition(iam, ""), changed: service("", "", ""), access: "gained by anyone"},
-		"equal in two formats":     {old: definition(iam, ""), changed: service("", "authorizer: {type: aws_iam}", "")},
-		"an authorizer's cache":    {old: service("", "authorizer: a", ""), changed: service("", "authorizer: {name: a, resultTtlInSeconds: 0}", "")},
-		"an authorizer's function": {old: service("", "authorizer: {name: a, arn: b}", ""), changed: service("", "authorizer: {name: a, arn: c}", ""), access: "has changed"},
-		"an authorizer's scopes":   {old: service("", "authorizer: {name: a, scopes: [b]}", ""), changed: service("", "authorizer: a", ""), access: "the scope b"},
-		"a preflight method":       {old: service("", "", ""), changed: service("", "cors: true", ""), access: "OPTIONS /a"},
-		"an unchanged variable":    {old: service("", variable, "custom: {a: b}"), changed: service("", variable, "custom: {a: b}")},
-		"a changed variable":       {old: service("", variable, "custom: {a: b}"), changed: service("", variable, "custom: {a: c}"), doubt: "serverless print"},
-		"an overridden API":        {old: service("", "", ""), changed: service("", "", "resources: {extensions: {ApiGatewayRestApi: {}}}"), doubt: "under resources"},
+		"the default type": {old: service("", "", ""), changed: service("endpointType: edge,", "", "")},
+		"another public type": {
+			old: service("", "", ""), changed: service("endpointType: regional,", "", ""), access: "from EDGE to REGIONAL",
+		},
+		"types in two formats":    {old: private, changed: service("", "", ""), access: "gained by callers on the internet"},
+		"a setting in one format": {old: private, changed: definition("", "")},
+		"methods in two formats":  {old: definition(iam, ""), changed: service("", "", ""), access: "gained by anyone"},
+		"equal in two formats":    {old: definition(iam, ""), changed: service("", "authorizer: {type: aws_iam}", "")},
+		"an authorizer's cache": {
+			old: service("", "authorizer: a", ""), changed: service("", "authorizer: {name: a, resultTtlInSeconds: 0}", ""),
+		},
+		"an authorizer's function": {
+			old:     service("", "authorizer: {name: a, arn: b}", ""),
+			changed: service("", "authorizer: {name: a, arn: c}", ""),
+			access:  "has changed",
+		},
+		"an authorizer's scopes": {
+			old: service("", "authorizer: {name: a, scopes: [b]}", ""), changed: service("", "authorizer: a", ""), access: "the scope b",
+		},
+		"a preflight method":    {old: service("", "", ""), changed: service("", "cors: true", ""), access: "OPTIONS /a"},
+		"an unchanged variable": {old: service("", variable, "custom: {a: b}"), changed: service("", variable, "custom: {a: b}")},
+		"a changed variable": {
+			old: service("", variable, "custom: {a: b}"), changed: service("", variable, "custom: {a: c}"), doubt: "serverless print",
+		},
+		"an overridden API": {
+			old:     service("", "", ""),
+			changed: service("", "", "resources: {extensions: {ApiGatewayRestApi: {}}}"),
+			doubt:   "under resources",
+		},
 		"an overridden type": {old: private, changed: service("endpointType: private,", "", "resources: [{extensions: {ApiGatewayRestApi: "+
 			"{Properties: {EndpointConfiguration: {Types: [EDGE]}}}}}]"), access: "from PRIVATE to EDGE"},
-		"a variable type":          {old: strings.Replace(private, "true", "false", 1), changed: service(`endpointType: "${opt:type}",`, "", ""), doubt: "serverless print"},
-		"other included resources": {old: service("", "", "resources: ${file(a.yml)}"), changed: service("", "", "resources: ${file(b.yml)}"), doubt: "serverless print"},
-		"a list of functions":      {old: service("", "authorizer: aws_iam", ""), changed: strings.NewReplacer("{f:", "[{f:", "}}]}}", "}}]}}]").Replace(service("", "", "")), access: "gained by anyone"},
-		"an added table":           {old: service("", "", ""), changed: service("", "", "resources: {Resources: {A: {Type: AWS::DynamoDB::Table}}}")},
-		"lost endpoints":           {old: definition("", endpoints), changed: definition("", ""), doubt: "no longer shows"},
-		"added endpoints":          {old: definition("", ""), changed: definition("", endpoints), doubt: "--kind"},
-		"a variable in the file":   {old: service("", "authorizer: aws_iam", ""), changed: service("", own, "custom: {a: aws_iam}")},
-		"another tag":              {old: service("", "authorizer: {authorizerId: !Ref a }", ""), changed: service("", "authorizer: {authorizerId: !ImportValue a }", ""), access: "lost"},
-		"the long form of a tag":   {old: guarded("!Sub a "), changed: guarded("{'Fn::Sub': a}")},
-		"a computed pool":          {old: guarded("a, providerARNs: [!Ref a ]"), changed: guarded("a, providerARNs: [!Ref a ]") + "\ninfo: {}"},
-		"a computed integration":   {old: definition("", ""), changed: definition("x-amazon-apigateway-integration: {uri: {Ref: a}}", "")},
-		"a computed authorizer":    {old: guarded("{Ref: a}"), changed: guarded("{Ref: b}"), access: "has changed"},
-		"a conditional method":     {old: definition("'Fn::If': [a, {"+iam+"}, b]", ""), changed: definition("'Fn::If': [a, {}, b]", ""), doubt: "get-export"},
+		"a variable type": {
+			old:     strings.Replace(private, "true", "false", 1),
+			changed: service(`endpointType: "${opt:type}",`, "", ""),
+			doubt:   "serverless print",
+		},
+		"other included resources": {
+			old:     service("", "", "resources: ${file(a.yml)}"),
+			changed: service("", "", "resources: ${file(b.yml)}"),
+			doubt:   "serverless print",
+		},
+		"a list of functions": {
+			old:     service("", "authorizer: aws_iam", ""),
+			changed: strings.NewReplacer("{f:", "[{f:", "}}]}}", "}}]}}]").Replace(service("", "", "")),
+			access:  "gained by anyone",
+		},
+		"an added table": {
+			old: service("", "", ""), changed: service("", "", "resources: {Resources: {A: {Type: AWS::DynamoDB::Table}}}"),
+		},
+		"lost endpoints":         {old: definition("", endpoints), changed: definition("", ""), doubt: "no longer shows"},
+		"added endpoints":        {old: definition("", ""), changed: definition("", endpoints), doubt: "--kind"},
+		"a variable in the file": {old: service("", "authorizer: aws_iam", ""), changed: service("", own, "custom: {a: aws_iam}")},
+		"another tag": {
+			old:     service("", "authorizer: {authorizerId: !Ref a }", ""),
+			changed: service("", "authorizer: {authorizerId: !ImportValue a }", ""),
+			access:  "lost",
+		},
+		"the long form of a tag": {old: guarded("!Sub a "), changed: guarded("{'Fn::Sub': a}")},
+		"a computed pool": {
+			old: guarded("a, providerARNs: [!Ref a ]"), changed: guarded("a, providerARNs: [!Ref a ]") + "\ninfo: {}",
+		},
+		"a computed integration": {old: definition("", ""), changed: definition("x-amazon-apigateway-integration: {uri: {Ref: a}}", "")},
+		"a computed authorizer":  {old: guarded("{Ref: a}"), changed: guarded("{Ref: b}"), access: "has changed"},
+		"a conditional method": {
+			old: definition("'Fn::If': [a, {"+iam+"}, b]", ""), changed: definition("'Fn::If': [a, {}, b]", ""), doubt: "get-export",
+		},
 	} {
 		old, changed := must(parsePolicy("old", []byte(c.old), policy.Parse)), must(parsePolicy("new", []byte(c.changed), policy.Parse))
 		got := compareSurroundings(old, changed, false)

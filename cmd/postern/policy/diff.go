@@ -145,7 +145,8 @@ func selectDomain(o *diff.Options, domain string, old, changed policyFile) error
 	}
 	o.Given = cmp.Or(o.Given, &policy.Query{})
 	if !strings.HasPrefix(domain, cmp.Or(domainOf(o.Under), o.Under)) || cmp.Or(o.Given.Resource, domain) != domain {
-		return cli.Usagef("the policy of a domain name decides only requests for %s, so name no other resource with --under or --context", domain)
+		return cli.Usagef("the policy of a domain name decides only requests for %s, "+
+			"so name no other resource with --under or --context", domain)
 	}
 	o.Attachment = diff.ToDomainName()
 	o.Given.Resource = domain

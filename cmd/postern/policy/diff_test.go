@@ -85,18 +85,24 @@ func TestDiffAsAGate(t *testing.T) {
 		// remark is a part of the standard error. Without a remark, an equal pair must print only what was compared.
 		remark string
 	}{
-		"a deployed policy and its source":   {diffCmd{Old: "own", New: "short"}, equal, "Only requests to " + ownAPI},
-		"a source and the output of AWS":     {diffCmd{Old: "short", New: "api"}, equal, "Only requests to"},
-		"a source and a quoted policy":       {diffCmd{Old: "short", New: "quoted"}, equal, "Only requests to"},
-		"the old file names the API":         {diffCmd{Old: "apishort", New: "own"}, equal, "Only requests to"},
-		"an ARN that may be pasted":          {diffCmd{Old: "short", New: "own"}, inconclusive, "Only the new policy names"},
-		"an ARN that is confirmed":           {diffCmd{Old: "short", New: "own", Under: ownAPI}, equal, ""},
-		"an ARN that was pasted":             {diffCmd{Old: "short", New: "own", Under: otherAPI}, different, "--kind private"},
-		"an example at an invented API":      {diffCmd{Old: "vpce", New: "ownvpce"}, different, "--under arn:"},
-		"an example in the past":             {diffCmd{Old: "expired", New: "any"}, different, `--context FILE with {"context": {"aws:CurrentTime"`},
-		"a time after the expiry":            {diffCmd{Old: "expired", New: "any", Context: "today"}, equal, ""},
-		"what a plain file is compared as":   {diffCmd{Old: "any", New: "short"}, equal, "as resource policies of a public or private API, for any API."},
-		"what a domain name is compared as":  {diffCmd{Old: "domain", New: "any"}, equal, "of a private domain name, for " + ownDomain + "."},
+		"a deployed policy and its source": {diffCmd{Old: "own", New: "short"}, equal, "Only requests to " + ownAPI},
+		"a source and the output of AWS":   {diffCmd{Old: "short", New: "api"}, equal, "Only requests to"},
+		"a source and a quoted policy":     {diffCmd{Old: "short", New: "quoted"}, equal, "Only requests to"},
+		"the old file names the API":       {diffCmd{Old: "apishort", New: "own"}, equal, "Only requests to"},
+		"an ARN that may be pasted":        {diffCmd{Old: "short", New: "own"}, inconclusive, "Only the new policy names"},
+		"an ARN that is confirmed":         {diffCmd{Old: "short", New: "own", Under: ownAPI}, equal, ""},
+		"an ARN that was pasted":           {diffCmd{Old: "short", New: "own", Under: otherAPI}, different, "--kind private"},
+		"an example at an invented API":    {diffCmd{Old: "vpce", New: "ownvpce"}, different, "--under arn:"},
+		"an example in the past": {
+			diffCmd{Old: "expired", New: "any"}, different, `--context FILE with {"context": {"aws:CurrentTime"`,
+		},
+		"a time after the expiry": {diffCmd{Old: "expired", New: "any", Context: "today"}, equal, ""},
+		"what a plain file is compared as": {
+			diffCmd{Old: "any", New: "short"}, equal, "as resource policies of a public or private API, for any API.",
+		},
+		"what a domain name is compared as": {
+			diffCmd{Old: "domain", New: "any"}, equal, "of a private domain name, for " + ownDomain + ".",
+		},
 		"a form that a domain name lacks":    {diffCmd{Old: "domain", New: "prod", kindFlag: kindFlag{"private"}}, different, ""},
 		"a domain name in --under":           {diffCmd{Old: "short", New: "methods", Under: ownDomain}, different, ""},
 		"a first policy of a domain name":    {diffCmd{Old: "baredomain", New: "domain"}, different, ""},

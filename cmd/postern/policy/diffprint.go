@@ -88,7 +88,8 @@ func advise(g *cli.Globals, o diff.Options, r diff.Result, hasPrincipals bool) {
 		lines = append(lines, "Requests may have any date since the year 2000. To compare at one time, add --context FILE with "+
 			`{"context": {"aws:CurrentTime": "`+now.Format(time.RFC3339)+`"}}.`)
 	case slices.ContainsFunc(examples, func(w *diff.Witness) bool { return len(w.Request.Context) > 0 }):
-		lines = append(lines, "Condition keys may have any values, in any combination. State the values of your requests with --context FILE.")
+		lines = append(lines, "Condition keys may have any values, in any combination. "+
+			"State the values of your requests with --context FILE.")
 	}
 	if len(lines) > 0 {
 		cli.Fprintf(g.Stderr, "%s", cli.Lines("If no example can occur, correct an assumption:\n  "+strings.Join(lines, "\n  ")+"\n"))

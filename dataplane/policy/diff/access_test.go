@@ -80,7 +80,9 @@ func TestWhoGainsAndLoses(t *testing.T) {
 		"a public API loses its policy":      {ToAPI(false, policy.AuthNone), readers, "", "allowed"},
 		"a public API stays open":            {ToAPI(false, policy.AuthNone), fromInternet, "", ""},
 		"a public API admits other accounts": {ToAPI(false, policy.AuthIAM), "", everyone, "allowed"},
-		"an endpoint ignores authorization":  {&Attachment{Kind: policy.EndpointPolicy, Authorizations: []policy.Auth{policy.AuthIAM}}, noWriters, readers, ""},
+		"an endpoint ignores authorization": {
+			&Attachment{Kind: policy.EndpointPolicy, Authorizations: []policy.Auth{policy.AuthIAM}}, noWriters, readers, "",
+		},
 	} {
 		compare := func(texts ...string) Result {
 			var docs [2]*policy.Document
