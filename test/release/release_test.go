@@ -128,6 +128,7 @@ var formerDirectories = map[string][]string{
 	"chaos/policybench":    {"cmd/postern/policy"},
 	"chaos/rollout":        {"cmd/postern/api/rollout"},
 	"chaos/traffic/bench":  {"cmd/postern/api"},
+	"controlplane/faults":  {"cmd/postern/fault"},
 	"internal/supervision": {"deploy/processes", "chaos/lab", "cmd/postern/cluster"},
 }
 
@@ -163,7 +164,7 @@ func metrics(t *testing.T, dir string) []string {
 }
 
 // printingJSON lists the directories whose types commands print as JSON.
-var printingJSON = []string{"cmd/postern", "chaos", "deploy/processes", "deploy/setup", "internal/evidence", "internal/supervision"}
+var printingJSON = []string{"cmd/postern", "chaos", "deploy/processes", "deploy/setup", "internal/evidence", "internal/supervision", "controlplane/faults"}
 
 // jsonMembers returns the names in the json tags of the code in a repository, each after its package's directory.
 func jsonMembers(t *testing.T, tree string) []string {
