@@ -164,7 +164,9 @@ func metrics(t *testing.T, dir string) []string {
 }
 
 // printingJSON lists the directories whose types commands print as JSON.
-var printingJSON = []string{"cmd/postern", "chaos", "deploy/processes", "deploy/setup", "internal/evidence", "internal/supervision", "controlplane/faults"}
+var printingJSON = []string{
+	"cmd/postern", "chaos", "deploy/processes", "deploy/setup", "internal/evidence", "internal/supervision", "controlplane/faults",
+}
 
 // jsonMembers returns the names in the json tags of the code in a repository, each after its package's directory.
 func jsonMembers(t *testing.T, tree string) []string {
