@@ -169,7 +169,9 @@ func (b *tab) fill(label, text string) {
 func (b *tab) click(selector, condition, words string, needed ...string) {
 	b.Helper()
 	script := fmt.Sprintf(`(() => {
-		if (document.readyState !== "complete") return false; // its scripts don't work yet
+		if (document.readyState !== "complete") return false;
+		// htmx starts from a timer, which can fire after the page is complete. Until then, a form would load another page.
+		if (window.htmx && document.querySelector("[hx-post]:not([data-htmx-powered])")) return false;
 		const words = %q, e = [...document.querySelectorAll(%q)].find(e => e.checkVisibility() && %s);
 		if (!e) return false;
 		e.scrollIntoView({block: "center", behavior: "instant"});
