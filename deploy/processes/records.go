@@ -76,7 +76,12 @@ func (f *Faults) storeInCluster(ctx context.Context, l *lease) error {
 	l.undo = func() error {
 		f.records.mu.Lock()
 		defer f.records.mu.Unlock()
+		isReplaced := slices.Contains(f.records.wanted, w) && f.records.newestFor(w.key) != w
 		f.records.wanted = slices.DeleteFunc(f.records.wanted, func(other *faultRecord) bool { return other == w })
+		if isReplaced {
+			// To write the newer fault again would restart its first N requests.
+			return nil
+		}
 		if other := f.records.newestFor(w.key); other != nil {
 			return f.writeRecord(context.Background(), other)
 		}

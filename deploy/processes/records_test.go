@@ -15,13 +15,15 @@ import (
 // recorder is a cluster that records only name server faults, as their lag by ID.
 type recorder struct {
 	adminv1.AdminClient
-	lags map[string]int64
+	lags   map[string]int64
+	writes int
 }
 
 func (r *recorder) SetDnsFault(_ context.Context, req *adminv1.SetDnsFaultRequest, _ ...grpc.CallOption) (*adminv1.SetDnsFaultResponse, error) {
 	if req.GetDurationMs() != 0 {
 		return nil, errors.New("the fault would end when somebody advances the DNS clock")
 	}
+	r.writes++
 	r.lags[req.GetKind()+"@"+req.GetPlace()] = req.GetLagMs()
 	return &adminv1.SetDnsFaultResponse{}, nil
 }
@@ -64,5 +66,16 @@ func TestFaultsWithOneRecord(t *testing.T) {
 	p.want(t, "dns ns2 down")
 	if err := p.Clear(t.Context()); err != nil || len(r.lags) != 0 {
 		t.Errorf("after the end of all: %v (%v)", r.lags, err)
+	}
+}
+
+func TestEndOfReplacedFaultLeavesTheRecordAlone(t *testing.T) {
+	p := newParty(t)
+	r := &recorder{lags: map[string]int64{}}
+	p.cfg.Admin = func() (adminv1.AdminClient, func(), error) { return r, func() {}, nil }
+	replaced := p.want(t, "dns ns1 lag 1s")
+	p.want(t, "dns ns1 lag 2s")
+	if err := p.Clear(t.Context(), replaced.ID); err != nil || r.writes != 2 || r.lags["dns-lag@ns1"] != 2000 {
+		t.Errorf("got %v after %d writes (%v), want the lag 2000 after 2 writes", r.lags, r.writes, err)
 	}
 }
