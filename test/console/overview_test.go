@@ -137,3 +137,16 @@ func TestOverviewWithholdsVerdictDuringPropagation(t *testing.T) {
 		return strings.Contains(text, "Who can call what") && !strings.Contains(text, unsettled)
 	})
 }
+
+func TestOverviewWithholdsVerdictWithoutLeader(t *testing.T) {
+	l, _ := run(t, local.Config{Nodes: 3, Edges: 1, DefaultProfile: "instant"})
+	r := reader{t, l.Addresses().API}
+	r.read("/console/example", url.Values{})
+	l.settle()
+	for range 2 {
+		if err := l.StopLeader(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r.shows("/console/", "Not judged without a leader")
+}
