@@ -53,45 +53,17 @@ func (k accessKey) config(node *processes.Process) awssdk.Config {
 // on the cluster or on another account's VPC.
 func TestSecondTeam(t *testing.T) {
 	optional.Tool(t, "curl")
-	c, err := clusters.New(clusters.Config{Binary: binary, Dir: t.TempDir(), Nodes: 3, Edges: 1, Auth: "sigv4"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := c.Close(); err != nil {
-			t.Error(err)
-		}
-		if t.Failed() {
-			showLogs(t, c)
-		}
-	})
+	c, first := startWithAuthentication(t, clusters.Config{Nodes: 3, Edges: 1})
 	ctx := within(t, patience)
-	if err := clusters.StartAll(ctx, c.All()...); err != nil {
-		t.Fatal(err)
-	}
-	first := printedKey(t, c)
 	node := follower(t, c, first)
-
-	var second accessKey
-	created := first.as(t, node, "admin", "account", "create", "team-b", "--id", "444455556666", "-o", "json")
-	if err := json.Unmarshal([]byte(created.Stdout), &second); err != nil {
-		t.Fatalf("decoding the output of account create %+v failed: %v", created, err)
-	}
+	second := createAccount(t, first, node)
 	vpc, api := privateAPI(t, ctx, second.config(node))
 	foreign, err := ec2.NewFromConfig(first.config(node)).DescribeVpcs(ctx, nil)
 	if err != nil || len(foreign.Vpcs) != 1 {
 		t.Fatalf("DescribeVpcs = %v, %v; want 1 VPC", foreign, err)
 	}
 
-	users := iam.NewFromConfig(second.config(node))
-	if _, err := users.CreateUser(ctx, &iam.CreateUserInput{UserName: awssdk.String("ci")}); err != nil {
-		t.Fatal(err)
-	}
-	made, err := users.CreateAccessKey(ctx, &iam.CreateAccessKeyInput{UserName: awssdk.String("ci")})
-	if err != nil {
-		t.Fatal(err)
-	}
-	ci := accessKey{*made.AccessKey.AccessKeyId, *made.AccessKey.SecretAccessKey}
+	ci, allow := restrictedUser(t, second, node)
 	waiting := []string{"wait", "--latest", "--timeout", "30s"}
 	calling := func(vpc string) []string {
 		return []string{"vpc", "exec", vpc, "--", "curl", "-sS", "--max-time", "20", "https://" + api + ".execute-api.us-west-2.amazonaws.com/test/"}
@@ -104,10 +76,7 @@ func TestSecondTeam(t *testing.T) {
 	}
 	refused(ci, "not authorized to perform: postern:Wait", waiting...)
 	refused(ci, "not authorized to perform: postern:", calling(vpc)...) // The command needs two permissions.
-	if _, err := users.PutUserPolicy(ctx, &iam.PutUserPolicyInput{UserName: awssdk.String("ci"), PolicyName: awssdk.String("call"), PolicyDocument: awssdk.String(
-		`{"Version":"2012-10-17","Statement":{"Effect":"Allow","Resource":"*","Action":["postern:Wait","postern:GetSettings","postern:EnsureClient"]}}`)}); err != nil {
-		t.Fatal(err)
-	}
+	allow("postern:Wait", "postern:GetSettings", "postern:EnsureClient")
 	if r := ci.as(t, node, waiting...); r.Exit != 0 {
 		t.Errorf("wait: %+v", r)
 	}
@@ -117,6 +86,40 @@ func TestSecondTeam(t *testing.T) {
 	refused(ci, "does not exist", calling(*foreign.Vpcs[0].VpcId)...)
 	refused(first, "does not exist", calling(vpc)...)
 	refused(second, "postern:Status affects all accounts", "status")
+}
+
+// startWithAuthentication runs a cluster that verifies signatures, and returns the key of its first account.
+func startWithAuthentication(t *testing.T, cfg clusters.Config) (*clusters.Cluster, accessKey) {
+	t.Helper()
+	cfg.Auth = "sigv4"
+	c := arrange(t, cfg)
+	mustAll(t, clusters.StartAll(within(t, patience), c.All()...))
+	return c, printedKey(t, c)
+}
+
+// createAccount creates a second account, and returns its key.
+func createAccount(t *testing.T, first accessKey, node *processes.Process) (second accessKey) {
+	t.Helper()
+	created := first.as(t, node, "admin", "account", "create", "team-b", "--id", "444455556666", "-o", "json")
+	if err := json.Unmarshal([]byte(created.Stdout), &second); err != nil {
+		t.Fatalf("decoding the output of account create %+v failed: %v", created, err)
+	}
+	return second
+}
+
+// restrictedUser creates a user without permissions, and returns the user's key and a function that allows actions.
+func restrictedUser(t *testing.T, root accessKey, node *processes.Process) (key accessKey, allow func(actions ...string)) {
+	t.Helper()
+	name := new("tester")
+	key, err := newUser(t.Context(), root, node, *name)
+	mustAll(t, err)
+	users := iam.NewFromConfig(root.config(node))
+	return key, func(actions ...string) {
+		t.Helper()
+		document := `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Resource":"*","Action":["` + strings.Join(actions, `","`) + `"]}}`
+		_, err := users.PutUserPolicy(t.Context(), &iam.PutUserPolicyInput{UserName: name, PolicyName: name, PolicyDocument: &document})
+		mustAll(t, err)
+	}
 }
 
 // printedKey returns the access key that a node of a new cluster printed.

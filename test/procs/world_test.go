@@ -58,8 +58,8 @@ func within(t *testing.T, d time.Duration) context.Context {
 	return ctx
 }
 
-// start runs a cluster for a test. Its logs are shown if the test fails.
-func start(t *testing.T, cfg clusters.Config) *clusters.Cluster {
+// arrange prepares a cluster for a test, without starting it. Its logs are shown if the test fails.
+func arrange(t *testing.T, cfg clusters.Config) *clusters.Cluster {
 	t.Helper()
 	cfg.Binary, cfg.Dir = binary, t.TempDir()
 	c, err := clusters.New(cfg)
@@ -74,6 +74,13 @@ func start(t *testing.T, cfg clusters.Config) *clusters.Cluster {
 			showLogs(t, c)
 		}
 	})
+	return c
+}
+
+// start runs a cluster for a test.
+func start(t *testing.T, cfg clusters.Config) *clusters.Cluster {
+	t.Helper()
+	c := arrange(t, cfg)
 	began := time.Now()
 	if err := c.Start(within(t, patience)); err != nil {
 		t.Fatal(err)

@@ -1,0 +1,115 @@
+package procs_test
+
+import (
+	"encoding/json"
+	"errors"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/posternhq/postern/deploy/processes"
+	"github.com/posternhq/postern/test/clusters"
+	"github.com/posternhq/postern/test/optional"
+	"github.com/posternhq/postern/test/tenant"
+)
+
+// statusesOf calls a tenant's API several times, each time on a new connection.
+func statusesOf(t *testing.T, w *tenant.Tenant, edge *processes.Process, calls int) (statuses []int) {
+	t.Helper()
+	for range calls {
+		client := w.Client(edge)
+		_, err := w.Call(t.Context(), client)
+		client.CloseIdleConnections()
+		if refusal, isRefused := errors.AsType[*tenant.Error](err); isRefused {
+			statuses = append(statuses, refusal.Status)
+			continue
+		}
+		mustAll(t, err)
+		statuses = append(statuses, http.StatusOK)
+	}
+	return statuses
+}
+
+// listedFault is an element of the output of `postern fault list`.
+type listedFault struct {
+	Fault          string
+	Hits           int
+	HitsIncomplete bool `json:"hits_incomplete"`
+}
+
+func expectOnlyFault(t *testing.T, printed string, want listedFault) {
+	t.Helper()
+	var listed struct{ Faults []listedFault }
+	if err := json.Unmarshal([]byte(printed), &listed); err != nil || !slices.Equal(listed.Faults, []listedFault{want}) {
+		t.Errorf("fault list printed %s (%v), want %+v", printed, err, want)
+	}
+}
+
+// The edges of a supervisor are separate processes, and still count the first requests together.
+func TestFirstRequestsOfSeparateEdges(t *testing.T) {
+	c := up(t, t.TempDir(), "--nodes", "1", "--edges", "3")
+	w := c.tenant(t)
+	const fault = "api tenant/test status 503 first 4"
+	for range 2 {
+		c.fault(t, fault)
+		if got, want := statusesOf(t, w, c.edges(), 8), []int{503, 503, 503, 503, 200, 200, 200, 200}; !slices.Equal(got, want) {
+			t.Errorf("got the statuses %v, want %v", got, want)
+		}
+		expectOnlyFault(t, c.faults(t, "list", "-o", "json"), listedFault{Fault: fault, Hits: 4})
+		c.faults(t, "clear")
+	}
+	r, err := clusters.Run(within(t, patience), binary, "fault", "add", "--dir", c.dir, fault, "--", binary, "version")
+	if err != nil || r.Exit != 0 || !strings.Contains(r.Stderr, fault+": no hits") {
+		t.Errorf("a program that calls no API: %+v, %v", r, err)
+	}
+}
+
+// A user of the first account breaks an API of the second account, and the fault outlives the replacement of every node.
+func TestAPIFaultWithAuthentication(t *testing.T) {
+	optional.Tool(t, "curl")
+	c, first := startWithAuthentication(t, clusters.Config{Nodes: 3, Edges: 1})
+	node := follower(t, c, first)
+	second := createAccount(t, first, node)
+	vpc, api := privateAPI(t, within(t, patience), second.config(node))
+	tester, allow := restrictedUser(t, first, node)
+	expect := func(k accessKey, exit int, want string, args ...string) clusters.Result {
+		t.Helper()
+		r := k.as(t, node, args...)
+		if r.Exit != exit || !strings.Contains(r.Stdout+r.Stderr, want) {
+			t.Errorf("%v: got %+v, want the exit code %d and %q", args, r, exit, want)
+		}
+		return r
+	}
+	url := "https://" + api + ".execute-api.us-west-2.amazonaws.com/test/"
+	expectStatus := func(want string) {
+		t.Helper()
+		expect(second, 0, "status "+want, "vpc", "exec", vpc, "--", "curl", "-sS", "--max-time", "20", "-w", "status %{http_code}", url)
+	}
+
+	const fault = "api team-b status 503 first 2"
+	adding := []string{"fault", "add", "--for", "10m", fault}
+	expect(tester, 1, "not authorized to perform: postern:SetDnsFault", adding...)
+	expect(second, 1, "postern:SetDnsFault affects all accounts", adding...)
+	allow("postern:ListDnsFaults", "postern:SetDnsFault", "postern:ClearDnsFaults", "postern:Status")
+	expect(tester, 0, "each edge counts the first 2 by itself", adding...)
+	expectStatus("503")
+	expect(second, 1, fault, "vpc", "why", vpc, url)
+	expectOnlyFault(t, expect(tester, 0, fault, "fault", "list", "-o", "json").Stdout, listedFault{Fault: fault, Hits: 1})
+
+	var addresses []string
+	for _, p := range c.Nodes {
+		addresses = append(addresses, p.GRPC)
+	}
+	for _, p := range c.Nodes {
+		mustAll(t, p.Kill(), os.RemoveAll(p.Dir), p.Start("--join", strings.Join(addresses, ",")), p.AwaitReady(within(t, patience)))
+	}
+	expect(second, 0, "", "wait", "--latest", "--timeout", "50s")
+	expectStatus("503")
+	expectStatus("200")
+	// A node that has restarted might have forgotten hits.
+	want := listedFault{Fault: fault, Hits: 2, HitsIncomplete: true}
+	expectOnlyFault(t, expect(tester, 0, fault, "fault", "list", "-o", "json").Stdout, want)
+	expect(tester, 0, fault, "fault", "clear")
+}
