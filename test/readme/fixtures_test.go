@@ -49,6 +49,18 @@ func TestNodeFixture(t *testing.T) {
 	}
 }
 
+// The tests of posterntest run the guide's Go code.
+func TestGoFixture(t *testing.T) {
+	const file = "../../posterntest/guide_test.go"
+	source, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if shown := marked(t, resilienceGuide, "go"); !strings.Contains(strings.ReplaceAll(string(source), "\n\t", "\n"), shown) {
+		t.Errorf("%s lacks the guide's code:\n%s", file, shown)
+	}
+}
+
 func TestDeploymentScript(t *testing.T) {
 	optional.Tool(t, "curl")
 	faulty := strings.Split(strings.TrimSpace(marked(t, resilienceGuide, "sh faults")), "\n")
