@@ -33,6 +33,7 @@ func TestThresholds(t *testing.T) {
 		"a fault without hits":    {method: method, missed: true, cfg: limited(Held), code: 2, says: "hit nothing"},
 		"a dry fault":             {method: steps{timed.dry()}, cfg: limited(Held), code: 2, says: "all dry"},
 		"a client without an API": {more: question, method: steps{breakAPIs}, cfg: bypassing, code: 2, says: "pass it {{url}}"},
+		"a client of an API":      {more: question, method: steps{breakAPIs}, cfg: besideAFailure(true), says: "was met"},
 		"failures that it judges": {more: question, method: method, cfg: besideAFailure(true), says: "was met"},
 		"failures that it misses": {more: question, method: method, cfg: besideAFailure(false), code: 2, says: "--accept failed-requests"},
 	})

@@ -112,3 +112,32 @@ func TestOnlyTheNewestOfEqualOutagesIsHit(t *testing.T) {
 		t.Errorf("got the hits %v, want one of the new outage", hits)
 	}
 }
+
+func TestBackendStatusSelectsItsOwnRequests(t *testing.T) {
+	s := NewSet("edge1")
+	s.Hold(must(t, "backend 127.0.0.1:1 slow 1s", "backend 127.0.0.1:1 status 503 first 2")...)
+	var got []int
+	for _, address := range []string{"127.0.0.1:2", "127.0.0.1:1", "localhost:1", "127.0.0.1:1"} {
+		got = append(got, s.BackendStatus(address))
+	}
+	if want := []int{0, 503, 503, 0}; !slices.Equal(got, want) {
+		t.Errorf("got the statuses %v, want %v", got, want)
+	}
+}
+
+func TestOtherBackendsLeaveTheFirstRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := NewSet("edge1")
+		n := Network(pipes{servers: make(chan net.Conn, 100)}, s)
+		s.Hold(must(t, "backend n2:1 refuse first 1")...)
+		other, err := n.Dial(t.Context(), "tcp", "n3:1")
+		if err != nil {
+			t.Fatal(err)
+		}
+		other.Close()
+		if _, err := n.Dial(t.Context(), "tcp", "n2:1"); !errors.Is(err, syscall.ECONNREFUSED) {
+			t.Errorf("the first request ended with %v, want a refusal", err)
+		}
+		s.Hold()
+	})
+}

@@ -54,3 +54,23 @@ func TestParseArguments(t *testing.T) {
 		}
 	}
 }
+
+// Earlier releases apply every stored outage that has a share and a target which they know, and have no first N.
+func TestWhatEarlierReleasesApply(t *testing.T) {
+	for text, want := range map[string]struct {
+		share      float64
+		needsTally bool
+	}{
+		"function orders status 503":         {1, false},
+		"function orders status 503 50%":     {0.5, false},
+		"function orders status 503 first 2": {0, true},
+		"api orders status 503":              {1, true},
+		"calls all status 503 first 2":       {0, false},
+		"calls all down":                     {0, true},
+	} {
+		f := must(t, text)[0].Fault
+		if share := f.Outage().GetShare(); share != want.share || f.NeedsTally() != want.needsTally {
+			t.Errorf("%s: the share is %v and NeedsTally is %t, want %+v", text, share, f.NeedsTally(), want)
+		}
+	}
+}

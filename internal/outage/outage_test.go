@@ -1,6 +1,7 @@
 package outage
 
 import (
+	"slices"
 	"testing"
 	"time"
 )
@@ -64,6 +65,32 @@ func TestFailing(t *testing.T) {
 	} {
 		if all, some := row.outages.Failing(timeout); (all != nil) != row.all || (some != nil) != row.some {
 			t.Errorf("%v fails all requests: %t, and some: %t, want %t and %t", row.outages, all != nil, some != nil, row.all, row.some)
+		}
+	}
+}
+
+func TestOfAPI(t *testing.T) {
+	outages := List{
+		{Fault: "all", Api: AllAPIs},
+		{Fault: "orders", Api: "orders"},
+		{Fault: "orders/prod", Api: "orders", Stage: "prod"},
+		{Fault: "zone", Zone: "us-west-2a"},
+	}
+	for _, test := range []struct {
+		api, stage string
+		want       []string
+	}{
+		{"orders", "prod", []string{"all", "orders", "orders/prod"}},
+		{"orders", "test", []string{"all", "orders"}},
+		{"orders", "", []string{"all", "orders"}},
+		{"returns", "prod", []string{"all"}},
+	} {
+		var got []string
+		for _, o := range outages.OfAPI(test.api, test.stage) {
+			got = append(got, o.GetFault())
+		}
+		if !slices.Equal(got, test.want) {
+			t.Errorf("OfAPI(%q, %q) = %q, want %q", test.api, test.stage, got, test.want)
 		}
 	}
 }

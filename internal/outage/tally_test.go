@@ -1,6 +1,7 @@
 package outage
 
 import (
+	"maps"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -64,5 +65,48 @@ func TestWhoCountsAlone(t *testing.T) {
 		if effect := (List{c.outage}).Draw(nil); effect.Status != 0 {
 			t.Errorf("%s: a health check got the status %d", name, effect.Status)
 		}
+	}
+}
+
+func TestEachKindOfResourceCountsTogether(t *testing.T) {
+	for _, o := range (List{{Api: "orders"}, {Function: "orders"}, {Interfaces: []string{"eni-1"}}}) {
+		o.First = 1
+		o.Status = 503
+		dir := t.TempDir()
+		first := List{o}.Draw(NewTally(dir, nil))
+		second := List{o}.Draw(NewTally(dir, nil))
+		if first.Status != 503 || second.Status != 0 {
+			t.Errorf("%v: two processes answered with %d and %d, want 503 and 0", o, first.Status, second.Status)
+		}
+	}
+}
+
+// An outage that can no longer change the response has no hit, and keeps its first requests for later.
+func TestEachHitHasAnEffect(t *testing.T) {
+	outages := List{
+		{Fault: "503 first 1", Status: 503, First: 1},
+		{Fault: "429 first 1", Status: 429, First: 1},
+		{Fault: "slow first 1", DelayNanos: 1, First: 1},
+		{Fault: "down first 1", First: 1},
+	}
+	hits := map[string]int{}
+	tally := NewTally("", func(fault string) { hits[fault]++ })
+	for i, want := range []Effect{
+		{Status: 503, Delay: 1},
+		{Status: 429},
+		{Dropped: true},
+		{},
+	} {
+		got := outages.Draw(tally)
+		got.Fault = ""
+		if got != want {
+			t.Errorf("request %d: got %+v, want %+v", i+1, got, want)
+		}
+	}
+	if want := map[string]int{"503 first 1": 1, "429 first 1": 1, "slow first 1": 1, "down first 1": 1}; !maps.Equal(hits, want) {
+		t.Errorf("got the hits %v, want %v", hits, want)
+	}
+	if remaining := tally.Remaining(outages); len(remaining) > 0 {
+		t.Errorf("%v remain", remaining)
 	}
 }
