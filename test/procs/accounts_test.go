@@ -116,7 +116,8 @@ func restrictedUser(t *testing.T, root accessKey, node *processes.Process) (key 
 	users := iam.NewFromConfig(root.config(node))
 	return key, func(actions ...string) {
 		t.Helper()
-		document := `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Resource":"*","Action":["` + strings.Join(actions, `","`) + `"]}}`
+		list := `["` + strings.Join(actions, `","`) + `"]`
+		document := `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Resource":"*","Action":` + list + `}}`
 		_, err := users.PutUserPolicy(t.Context(), &iam.PutUserPolicyInput{UserName: name, PolicyName: name, PolicyDocument: &document})
 		mustAll(t, err)
 	}
