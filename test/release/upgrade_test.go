@@ -8,6 +8,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -41,7 +42,9 @@ const (
 	ownClocks = "abae037bb141018ba5ebaac588cc6845c081765f"
 	// Edges of the release named streamedBodies pass large requests on while they arrive.
 	streamedBodies = "7f7382d05219c8a1c3689192edf67a020fc22ab4"
-	latest         = "43859e5edf932c9f944ce7532e6d7635f122e4ce"
+	// The processes of the release named uncounted ignore faults of APIs.
+	uncounted = "43859e5edf932c9f944ce7532e6d7635f122e4ce"
+	latest    = "5257e40ba4c560ee3f3a9e5d008e7953176c1944"
 )
 
 var earlierReleases = flag.Bool("earlier-releases", false, "upgrade from the releases before the latest, instead of the latest")
@@ -73,6 +76,7 @@ func TestUpgrade(t *testing.T) {
 	t.Run("earlyVotes", func(t *testing.T) { upgrade(t, earlyVotes, true) })
 	t.Run("ownClocks", func(t *testing.T) { upgrade(t, ownClocks, true) })
 	t.Run("streamedBodies", func(t *testing.T) { upgrade(t, streamedBodies, true) })
+	t.Run("uncounted", func(t *testing.T) { upgrade(t, uncounted, true) })
 	t.Run("latest", func(t *testing.T) { upgrade(t, latest, true) })
 }
 
@@ -95,7 +99,7 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 	if commit == anonymous {
 		t.Run("signed", func(t *testing.T) { checkSignedCalls(t, old, current) })
 	}
-	hasRaftIDs := commit == earlyVotes || commit == ownClocks || commit == streamedBodies || commit == latest
+	hasRaftIDs := slices.Contains([]string{earlyVotes, ownClocks, streamedBodies, uncounted, latest}, commit)
 	hasClusterID := commit == plainIDs || hasRaftIDs
 	if hasClusterID {
 		t.Run("replaced", func(t *testing.T) { checkReplacementDuringUpgrade(t, commit, old, current) })
