@@ -25,6 +25,7 @@ import (
 	"github.com/posternhq/postern/controlplane/api/rpc"
 	"github.com/posternhq/postern/controlplane/callfault"
 	"github.com/posternhq/postern/controlplane/cluster"
+	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/publish"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/admin"
@@ -180,12 +181,13 @@ func New(cfg Config) (*Server, error) {
 		IsTemporary:  cfg.FailFast,
 		TestInvoker:  s.invoker,
 		CheckService: s.relay.Check,
-		Tally:        outage.NewTally(cfg.SharedDir, cfg.Faults.HitOutage),
+		Tally:        outage.NewTally(cfg.SharedDir, func() outage.List { return reach.Outages(s.node.StaleView()) }),
 		FaultHit: func(record *statev1.DnsFault) {
 			cfg.Faults.HitRecorded(record)
 			cfg.LocalFaults.HitRecorded(record)
 		},
 	}.WithDefaults()
+	cfg.Faults.ReadOutagesFrom(s.serviceConfig.Tally)
 
 	// Every call to a service passes through one chain of interceptors. Create the chain before the
 	// services, and the services before the listeners, which copy the list of services.
@@ -254,6 +256,7 @@ func (s *Server) registerServices() {
 		Flows:         &s.flows,
 		CallFaults:    &s.callFaults,
 		LocalFaults:   s.cfg.LocalFaults,
+		Supervisor:    s.cfg.Supervisor,
 		AllowReset:    s.cfg.Auth == AuthNone,
 		LoadExisting:  s.existingLoader(),
 		Servers:       s.servers,

@@ -115,6 +115,10 @@ type Config struct {
 // Node is one edge: a gateway server that follows the control plane's configuration and serves API
 // requests.
 type Node struct {
+	tally *outage.Tally
+	// lastTable stays while the edge has no table, because its outages have not ended for the other edges.
+	lastTable atomic.Pointer[compile.Table]
+
 	cfg       Config
 	edge      *edge.Edge
 	balancers *balancer.Server
@@ -148,7 +152,8 @@ func New(cfg Config) (*Node, error) {
 	if cfg.Faults != nil {
 		injectedStatus = cfg.Faults.BackendStatus
 	}
-	tally := outage.NewTally(cfg.SharedDir, cfg.Faults.HitOutage)
+	n.tally = outage.NewTally(cfg.SharedDir, func() outage.List { return n.lastTable.Load().Outages() })
+	cfg.Faults.ReadOutagesFrom(n.tally)
 	backends := integration.New(integration.Config{
 		Network:     netx.Fence(cfg.Network, n.assigned),
 		ClusterCAs:  cfg.Identity.Pool,
@@ -168,7 +173,7 @@ func New(cfg Config) (*Node, error) {
 		Headers:      !cfg.NoPosternHeaders,
 		Denials:      cfg.Denials,
 		BodyMemory:   cfg.BodyMemory,
-		Tally:        tally,
+		Tally:        n.tally,
 		Journal:      journal,
 		OnCall:       cfg.OnCall,
 		Logs:         n.logs, Lab: cfg.Lab,
@@ -186,7 +191,7 @@ func New(cfg Config) (*Node, error) {
 		Certificate:  keeper.ForDomain,
 		DrainTimeout: cfg.DrainTimeout,
 		Stale:        func() bool { return cfg.MaxStaleness > 0 && n.freshness() > cfg.MaxStaleness },
-		Tally:        tally,
+		Tally:        n.tally,
 		Journal:      journal,
 		Shortages:    n.edge.Shortages(),
 		Logger:       logger.With("component", "balancer"),
@@ -231,8 +236,12 @@ func New(cfg Config) (*Node, error) {
 // Install implements receive.Installer. Endpoints come first, so that they admit the first health check of a new
 // load balancer.
 func (n *Node) Install(t *compile.Table) {
+	if t != nil {
+		n.lastTable.Store(t)
+	}
 	n.edge.Install(t)
 	n.balancers.Install(t)
+	n.tally.Update()
 	n.timetable.Replace(t.Index(), n.lateInterfaces(t))
 }
 

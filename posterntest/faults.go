@@ -31,6 +31,10 @@ func (c *Cluster) AddFault(ctx context.Context, text string) error {
 	case err != nil:
 		return err
 	case wanted.Recorded():
+		// An edge that has stopped earlier must not make the hits of this fault uncertain.
+		if err := c.deregisterStoppedEdges(ctx); err != nil {
+			return err
+		}
 		_, err = faults.Cluster{Admin: c.admin}.Add(ctx, wanted, 0)
 	case wanted.Kind == fault.Backend && !c.local.HasRunningEdge():
 		err = errors.New("all edges have stopped, so nothing calls a backend")
@@ -48,7 +52,7 @@ func (c *Cluster) AddFault(ctx context.Context, text string) error {
 
 // FaultHits returns how many requests, calls or queries the active fault with this text has affected. A request counts before
 // its client gets the response. FaultHits returns an error if the fault is not active, or if the exact number is unknown, as
-// for an outage that drops whole connections, or after StopEdge.
+// for an outage that drops whole connections, or if an edge has stopped since the fault began.
 func (c *Cluster) FaultHits(ctx context.Context, text string) (int, error) {
 	wanted, err := fault.Parse(text)
 	if err != nil {

@@ -74,6 +74,11 @@ func (l *Lab) InjectFault(ctx context.Context, f fault.Fault, lasts time.Duratio
 		injection: injection, began: began, duration: lasts, done: make(chan struct{}), stop: stop, key: key, metTraffic: metTraffic,
 	}
 	l.mu.Lock()
+	for _, earlier := range l.activeFaults {
+		if in.Replaces(earlier.injection.Fault) && earlier.injection.RecordReplacement(in) {
+			earlier.stop()
+		}
+	}
 	l.activeFaults[a.Fault.ID] = h
 	for _, name := range in.On {
 		l.corrupted[name] = l.corrupted[name] || in.Effect == fault.Flip
@@ -155,7 +160,7 @@ func (l *Lab) renewUntilEnd(ctx context.Context, id string, h *activeFault) {
 			holds = false
 		case <-renew.C:
 			// If the renewal fails, either the next attempt succeeds or the fault expires.
-			_ = l.client.RenewFault(ctx, id, leaseDuration)
+			_, _ = l.client.RenewFault(ctx, id, leaseDuration)
 		}
 	}
 	ended := time.Now()
@@ -168,7 +173,7 @@ func (l *Lab) renewUntilEnd(ctx context.Context, id string, h *activeFault) {
 		l.recordReturn(h.key, f.On...)
 	}
 	var cleared supervision.Cleared
-	unwanted := supervision.Unwanted{IDs: []string{id}}
+	unwanted := supervision.Unwanted{IDs: []string{id}, IsHolder: true}
 	if cutsPower(h.injection.Fault) {
 		// A busy node that still has the fault could lose its power after the restarts below.
 		unwanted.ConfirmTimeoutMS = leaseDuration.Milliseconds()
@@ -176,6 +181,11 @@ func (l *Lab) renewUntilEnd(ctx context.Context, id string, h *activeFault) {
 	cleared, h.err = l.client.ClearFaults(ending, unwanted)
 	if refusal, ok := errors.AsType[*processes.ControlError](h.err); ok && refusal.Kind == processes.Usage {
 		h.err = fmt.Errorf("the fault %q disappeared early: either somebody cleared it, or this machine was too busy to renew it", h.injection.Fault)
+	}
+	for _, f := range cleared.Cleared {
+		if f.EndedBy != "" && h.injection.Replacement() == nil {
+			h.err = fmt.Errorf("the fault %q disappeared early: it was %s", f.Fault, f.EndedBy)
+		}
 	}
 	// After an error, the supervisor may already have ended the fault because this process did not renew it in time.
 	if h.err != nil || len(cleared.Lapsed) > 0 {

@@ -44,6 +44,11 @@ func (s Summary) Answer() []string {
 	if s.program != nil && !isSimple {
 		lines = slices.Insert(lines, 0, s.program.describeRun())
 	}
+	for _, e := range s.Effects {
+		if e.ReplacedBy != "" {
+			lines = append(lines, fmt.Sprintf("The fault %q replaced %q, so the two never acted together.", e.ReplacedBy, e.Fault))
+		}
+	}
 	if p := s.Staleness.SlowestToRevoke(); p != nil && time.Duration(p.Revoked) >= noticeableDelay {
 		lines = append(lines, s.Staleness.DescribeRevocationDelay())
 	}

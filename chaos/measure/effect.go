@@ -35,6 +35,8 @@ type Effect struct {
 	// From and To count from the start of the history. To is nil while the fault lasts.
 	From staleness.Duration  `json:"from_ms"`
 	To   *staleness.Duration `json:"to_ms"`
+	// ReplacedBy is as in Step.
+	ReplacedBy string `json:"replaced_by,omitempty"`
 	// HasLaterFaults is true if the figures include the effects of a later fault.
 	HasLaterFaults bool `json:"includes_later_faults,omitempty"`
 	// Services omits the kinds of requests that nobody has sent.
@@ -99,6 +101,7 @@ func (s *Set) effectOf(f Fault, samples map[string][]calls.Sample, horizon int64
 		Step:           f.Name,
 		Fault:          f.Step.Fault,
 		From:           microseconds(f.During().From),
+		ReplacedBy:     f.ReplacedBy,
 		HasLaterFaults: f.AloneUntil > 0,
 		Services:       []ServiceEffect{},
 		atEdges:        effectAtEdges(f.starts),

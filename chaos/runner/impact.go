@@ -22,7 +22,8 @@ type Injection struct {
 	// JudgedByRecovery is true if the Cluster counts no hits, because the probe recovery checks what the fault has met.
 	JudgedByRecovery bool
 
-	end atomic.Pointer[injectionEnd]
+	end         atomic.Pointer[injectionEnd]
+	replacement atomic.Pointer[fault.Fault]
 }
 
 type injectionEnd struct {
@@ -33,6 +34,14 @@ type injectionEnd struct {
 // RecordEnd records when the fault ended, and how many operations it has affected. The Cluster calls RecordEnd before its
 // own method EndAllFaults returns.
 func (i *Injection) RecordEnd(at time.Time, hits int64) { i.end.Store(&injectionEnd{at, hits}) }
+
+// RecordReplacement records that a later fault ends this one. It returns false if the fault has ended before.
+func (i *Injection) RecordReplacement(later fault.Fault) bool {
+	return i.end.Load() == nil && i.replacement.CompareAndSwap(nil, &later)
+}
+
+// Replacement returns the fault that has ended this one, or nil.
+func (i *Injection) Replacement() *fault.Fault { return i.replacement.Load() }
 
 // MarshalJSON implements json.Marshaler. It writes the fault's hits and its duration in seconds.
 func (i *Injection) MarshalJSON() ([]byte, error) {
@@ -81,6 +90,9 @@ func (j *Journal) FaultSteps() (steps []measure.Step) {
 		}
 		if r.Injection != nil {
 			step.Fault = r.Injection.Fault.String()
+			if later := r.Injection.Replacement(); later != nil {
+				step.ReplacedBy = later.String()
+			}
 		}
 		if cleared := j.impactUntil(r, cmp.Or(j.faultsClearedAt, never)).To; !cleared.Equal(never) {
 			step.Cleared = cleared

@@ -88,6 +88,11 @@ func (b *faultInjector) InjectFault(ctx context.Context, f fault.Fault, lasts ti
 		b.endFault(id)
 		return nil, err
 	}
+	for _, earlierID := range slices.Sorted(maps.Keys(b.activeFaults)) {
+		if earlier := b.activeFaults[earlierID]; earlier != nil && in.Replaces(earlier.fault) && earlier.injection.RecordReplacement(in) {
+			b.endFault(earlierID)
+		}
+	}
 	b.recorder.addEvent(history.Line{Kind: history.Imposed, Key: fmt.Sprint(id)})
 	return h.injection, nil
 }
@@ -109,7 +114,8 @@ func (b *faultInjector) endFault(id int) {
 	// Ignore the error: this only reapplies the other active faults, which were applied successfully
 	// before.
 	_ = b.applyActiveFaults(context.Background())
-	if h.dnsFaultID != "" {
+	sharesRecord := func(other *activeFault) bool { return other.dnsFaultID == h.dnsFaultID }
+	if h.dnsFaultID != "" && !slices.ContainsFunc(slices.Collect(maps.Values(b.activeFaults)), sharesRecord) {
 		b.clearDNSFault(h.dnsFaultID)
 	}
 	b.recorder.addEvent(history.Line{Kind: history.Healed, Key: fmt.Sprint(id)})

@@ -87,7 +87,7 @@ func (in *Injector) current() (faults []*activeFault) {
 			if parsed, err := fault.Parse(r.GetOutage().GetOutage().GetFault()); err == nil {
 				f = &activeFault{Fault: parsed, beganAt: time.Unix(0, key.beganAt), quotas: buckets{}, affected: map[string]uint64{}}
 				f.rule = parsed.Rule()
-				f.rule.BeganAt = key.beganAt
+				f.rule.BeganAt = r.GetOutage().GetOutage().GetBeganAt()
 			}
 		}
 		if f != nil {

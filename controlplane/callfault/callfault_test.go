@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/internal/aws/awsmodel"
-	"github.com/posternhq/postern/internal/outage"
 )
 
 func callOf(operation string) Call {
@@ -74,11 +73,10 @@ func TestSelectedCalls(t *testing.T) {
 		{"calls all quotas", load, 0, 0},
 	} {
 		in, _ := injectorOf(t, c.fault)
-		selected := 0
-		in.Tally = outage.NewTally("", func(string) { selected++ })
 		for range 1000 {
 			in.Meet(c.call, began)
 		}
+		selected := int(in.Tally.Find(c.fault, 0).Hits())
 		if selected < c.least || selected > c.most {
 			t.Errorf("%s selects %d of 1000 calls %+v, want %d to %d", c.fault, selected, c.call, c.least, c.most)
 		}

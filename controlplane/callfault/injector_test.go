@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/aws/awsmodel"
 	"github.com/posternhq/postern/internal/fault"
@@ -28,7 +29,7 @@ func injectorOf(t *testing.T, faults ...string) (in *Injector, id string) {
 	}
 	store := state.New()
 	store.Apply(1, []*statev1.Txn{txn})
-	return &Injector{View: store.View, Tally: outage.NewTally("", nil)}, id
+	return &Injector{View: store.View, Tally: outage.NewTally("", func() outage.List { return reach.Outages(store.View()) })}, id
 }
 
 func TestThreeDeletions(t *testing.T) {

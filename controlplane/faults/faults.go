@@ -43,11 +43,15 @@ type Active struct {
 	Hits *int64 `json:"hits,omitempty"`
 	// HitsIncomplete is true if Hits may be too low, because a process has restarted or does not respond.
 	HitsIncomplete bool `json:"hits_incomplete,omitempty"`
+	// SetAt tells a stored fault from an equal one that has replaced it.
+	SetAt int64 `json:"-"`
 }
 
 // Added is the result of Add.
 type Added struct {
 	Fault Active `json:"fault"`
+	// Replaced is the text of the fault that this one has ended, or "".
+	Replaced string `json:"replaced,omitempty"`
 	// CountsSeparately is true if each edge counts an outage's first N requests by itself.
 	CountsSeparately bool `json:"counts_separately,omitempty"`
 	// Silent maps each process that has not confirmed the fault to the reason.
@@ -87,7 +91,8 @@ func (c Cluster) Add(ctx context.Context, wanted fault.Fault, lasts time.Duratio
 	}
 	stored := response.GetFault()
 	return Added{
-		Fault:            Active{ID: stored.GetId(), Fault: fault.Words(stored), LeftMS: lasts.Milliseconds()},
+		Fault:            Active{ID: stored.GetId(), Fault: fault.Words(stored), LeftMS: lasts.Milliseconds(), SetAt: stored.GetSetAtUnixNano()},
+		Replaced:         wanted.ReplacedText(response),
 		CountsSeparately: response.GetCountsSeparately(),
 	}, nil
 }
@@ -121,7 +126,7 @@ func (c Cluster) List(ctx context.Context) ([]Active, error) {
 	}
 	all := append([]Active{}, supervised.Faults...)
 	for _, f := range status.GetDns().GetFaults() {
-		stored := Active{ID: f.GetId(), Fault: fault.Words(f), LeftMS: fault.RemainingMS(f, status.GetDns())}
+		stored := Active{ID: f.GetId(), Fault: fault.Words(f), LeftMS: fault.RemainingMS(f, status.GetDns()), SetAt: f.GetSetAtUnixNano()}
 		// The supervisor stores its own DNS faults in the control plane, so both lists contain them.
 		if !slices.ContainsFunc(supervised.Faults, func(a Active) bool { return a.Fault == stored.Fault }) {
 			all = append(all, stored)

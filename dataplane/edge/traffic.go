@@ -146,7 +146,7 @@ func (e *Edge) TrafficCounts(query *edgev1.TrafficQuery) *edgev1.Traffic {
 	now := e.cfg.Now()
 	report := e.traffic.report(query, now)
 	if query.GetWithHits() {
-		report.Hits = e.cfg.Tally.Report(e.Table().Outages())
+		report.Hits = e.cfg.Tally.Report()
 	}
 	if query.GetAccount() == "" {
 		report.Outages = e.outageHistory.since(now.Add(-trafficIntervals * trafficSeconds * time.Second))

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net/http"
 	"slices"
 	"strconv"
@@ -25,9 +24,8 @@ type FaultsConfig struct {
 	Members func(ctx context.Context, selectors fault.Targets) []fault.Member
 	// Addresses returns where each member listens.
 	Addresses func() map[string][]string
-	// Endpoint returns the address and secret of a member's admin listener. running is false if the member
-	// has exited.
-	Endpoint func(name string) (admin, secret string, running bool)
+	// Endpoint describes the process of a member. running is false if the member has exited.
+	Endpoint func(name string) (process FaultEndpoint, running bool)
 	// Paused, if set, reports whether the supervisor has paused a member.
 	Paused func(name string) bool
 	// Admin returns a client for the cluster, and a function that closes it.
@@ -36,6 +34,13 @@ type FaultsConfig struct {
 	// that function undoes whatever was started; it is nil if nothing was.
 	Impose func(ctx context.Context, f fault.Fault) (end func() error, err error)
 	Logger *slog.Logger
+}
+
+// FaultEndpoint is a running process that can receive faults.
+type FaultEndpoint struct {
+	fault.Client
+	Role fault.Role
+	PID  int
 }
 
 // Faults manages the faults of a cluster. Each fault is a lease, which the command that requested it
@@ -48,8 +53,6 @@ type Faults struct {
 	mu         sync.Mutex
 	leases     []*lease
 	leaseCount int
-	// storing holds the outages that are being stored. The processes get them first, so that no hit goes uncounted.
-	storing []*lease
 	// clearing holds the faults that are being cleared, until the processes have reported their last hits.
 	clearing []*lease
 	// faulty is the set of members whose last response listed faults. They keep getting updates until they
@@ -59,7 +62,8 @@ type Faults struct {
 	// list never arrives last.
 	sendLocks map[string]*sync.Mutex
 
-	records records
+	// recording is held while a record in the cluster's state is changed, so that an older change cannot overwrite a newer one.
+	recording sync.Mutex
 }
 
 // lease is an active fault and its expiry.
@@ -73,8 +77,13 @@ type lease struct {
 	renewed bool
 	// expiring is true while Run is trying to end the expired fault. Faults.mu guards it.
 	expiring bool
-	// hits holds the number of hits in each process, by its name. Faults.mu guards it.
-	hits map[string]int64
+	// endedBy is as in supervision.Held. Such a lease remains only until its holder stops renewing it. Faults.mu guards it.
+	endedBy string
+	// record is the fault as the cluster has stored it. It is nil for other faults, and once the lease has begun to remove
+	// its record. Faults.mu guards it.
+	record *adminv1.DnsFault
+	// hits is guarded by Faults.mu.
+	hits leaseHits
 	// renewals records how regularly the processes have received the fault. Faults.mu guards it.
 	renewals renewals
 
@@ -95,6 +104,7 @@ func NewFaults(cfg FaultsConfig) *Faults {
 		sendLocks: map[string]*sync.Mutex{},
 	}
 	f.mux.HandleFunc("GET /faults", jsonHandler(func(r *http.Request, _ struct{}) (any, error) {
+		f.followRecords(r.Context())
 		// The processes respond with their hits.
 		f.sendFaults(r.Context(), f.hasFaultsFor)
 		return map[string]any{"faults": f.List()}, nil
@@ -137,39 +147,14 @@ func (f *Faults) addFault(ctx context.Context, w supervision.Wanted) (supervisio
 	if err != nil {
 		return supervision.Added{}, usageError("%w", err)
 	}
-	l := &lease{fault: resolved, renewed: !w.UntilCleared && w.ForMS <= 0, hits: map[string]int64{}}
-	switch {
-	case resolved.Kind == fault.Process, resolved.Kind == fault.Certificate:
-		l.undo, err = f.cfg.Impose(ctx, resolved)
-	case resolved.Recorded():
-		if resolved.IsOutage() {
-			f.announce(ctx, l)
-		}
-		err = f.storeInCluster(ctx, l)
-	}
-	if err != nil && l.undo == nil {
-		return supervision.Added{}, fmt.Errorf("%s: %w", resolved, err)
-	}
-	f.mu.Lock()
-	f.storing = slices.DeleteFunc(f.storing, func(other *lease) bool { return other == l })
-	f.assignID(l)
-	switch {
-	case err != nil:
-		// Part of the fault may have started. Expire the lease, so that Run undoes that part.
-		l.until = time.Now()
-	case !w.UntilCleared:
-		l.until = time.Now().Add(leaseDuration(w))
-	}
-	f.leases = append(f.leases, l)
-	out := supervision.Added{Fault: l.describe()}
-	f.mu.Unlock()
+	l, out, err := f.begin(ctx, resolved, w)
 	if err != nil {
 		f.Push()
 		return supervision.Added{}, fmt.Errorf("%s: %w", resolved, err)
 	}
 	if resolved.Effect == fault.Kill || resolved.Effect == fault.Pause {
-		for _, name := range resolved.On {
-			f.hitProcess(resolved, name)
+		for range resolved.On {
+			f.hitProcess(resolved)
 		}
 	}
 	concerned := func(name string) bool { return concernsProcess(resolved, name) }
@@ -184,42 +169,71 @@ func (f *Faults) addFault(ctx context.Context, w supervision.Wanted) (supervisio
 	return out, nil
 }
 
-// assignID gives a lease its ID, unless it has one. Faults.mu is held.
-func (f *Faults) assignID(l *lease) {
-	if l.id == "" {
-		f.leaseCount++
-		l.id = strconv.Itoa(f.leaseCount)
+// begin applies a fault that the supervisor applies itself, and adds the lease of any fault.
+func (f *Faults) begin(ctx context.Context, resolved fault.Fault, w supervision.Wanted) (l *lease, out supervision.Added, err error) {
+	l = &lease{fault: resolved, renewed: !w.UntilCleared && w.ForMS <= 0}
+	switch {
+	case resolved.Kind == fault.Process, resolved.Kind == fault.Certificate:
+		l.undo, err = f.cfg.Impose(ctx, resolved)
+	case resolved.Recorded():
+		f.recording.Lock()
+		defer f.recording.Unlock()
+		out.Replaced, err = f.storeInCluster(ctx, l)
 	}
+	if err != nil && l.undo == nil {
+		return nil, out, err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.leaseCount++
+	l.id = strconv.Itoa(f.leaseCount)
+	switch {
+	case err != nil:
+		// Part of the fault may have started. Expire the lease, so that Run undoes that part.
+		l.until = time.Now()
+	case !w.UntilCleared:
+		l.until = time.Now().Add(leaseDuration(w))
+	}
+	f.leases = append(f.leases, l)
+	out.Fault = l.describe()
+	return l, out, err
 }
 
-// announce lets the processes count the hits of an outage that is about to be stored.
-func (f *Faults) announce(ctx context.Context, l *lease) {
-	f.mu.Lock()
-	f.assignID(l)
-	f.storing = append(f.storing, l)
-	f.mu.Unlock()
-	f.sendFaults(ctx, func(string) bool { return true })
+// isActive reports whether the lease's fault is in force. Faults.mu is held.
+func (l *lease) isActive() bool { return l.endedBy == "" }
+
+// isTwinOf reports whether two active leases hold the very same record. Faults.mu is held.
+func (l *lease) isTwinOf(other *lease) bool {
+	return l != other && l.record != nil && l.record.GetId() == other.record.GetId()
+}
+
+// holderPatience is how long a lease outlives its fault, so that a holder can renew it and learn of that end.
+const holderPatience = 2 * fault.Lease
+
+// markEnded notes that something other than its holder has ended the fault. Faults.mu is held.
+func (l *lease) markEnded(cause string) {
+	l.endedBy = cause
+	l.record = nil
+	l.until = time.Now().Add(holderPatience)
 }
 
 // describe describes the lease. Faults.mu is held.
 func (l *lease) describe() supervision.Held {
-	h := supervision.Held{ID: l.id, Fault: l.fault, Renewed: l.renewed}
-	for _, hits := range l.hits {
-		h.Hits += hits
-	}
+	h := supervision.Held{ID: l.id, Fault: l.fault, Renewed: l.renewed, EndedBy: l.endedBy}
+	h.Hits, h.HitsIncomplete = l.hits.total()
 	if !l.until.IsZero() {
 		h.Left = max(time.Until(l.until), time.Millisecond)
 	}
 	return h
 }
 
-// hitProcess counts that an active fault has killed or paused the named process.
-func (f *Faults) hitProcess(applied fault.Fault, name string) {
+// hitProcess counts that an active fault has killed or paused a process.
+func (f *Faults) hitProcess(applied fault.Fault) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, l := range f.leases {
 		if l.fault.String() == applied.String() {
-			l.hits[name]++
+			l.hits.bySupervisor++
 		}
 	}
 }
@@ -235,13 +249,15 @@ func (f *Faults) renewLease(id string, lasting time.Duration) (supervision.Held,
 	return f.leases[i].describe(), nil
 }
 
-// List returns the active faults.
+// List returns the active faults. Of the leases that hold the very same record, it returns the newest.
 func (f *Faults) List() []supervision.Held {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	out := make([]supervision.Held, 0, len(f.leases))
-	for _, l := range f.leases {
-		out = append(out, l.describe())
+	for i, l := range f.leases {
+		if l.isActive() && !slices.ContainsFunc(f.leases[i:], l.isTwinOf) {
+			out = append(out, l.describe())
+		}
 	}
 	return out
 }
@@ -259,36 +275,61 @@ func (f *Faults) Clear(ctx context.Context, ids ...string) error {
 	return nil
 }
 
-func (f *Faults) clearFaults(ctx context.Context, u supervision.Unwanted) (supervision.Cleared, error) {
-	ids := u.IDs
-	out := supervision.Cleared{Cleared: []supervision.Held{}}
-	f.mu.Lock()
-	var ending []*lease
-	for _, l := range f.leases {
-		if len(ids) == 0 || slices.Contains(ids, l.id) {
-			ending = append(ending, l)
-			out.Cleared = append(out.Cleared, l.describe())
-			out.Lapsed = append(out.Lapsed, l.renewals.lapsedBy(time.Now())...)
+// selectLeases returns the leases that a request ends. Faults.mu is held.
+func (f *Faults) selectLeases(u supervision.Unwanted) (selected []*lease, err error) {
+	var named []*lease
+	for _, id := range u.IDs {
+		i := slices.IndexFunc(f.leases, func(l *lease) bool { return l.id == id && (l.isActive() || u.IsHolder) })
+		switch {
+		case i >= 0:
+			named = append(named, f.leases[i])
+		case !u.IsReset:
+			return nil, usageError("fault %q: no such fault is in force", id)
 		}
 	}
-	f.mu.Unlock()
-	if len(ids) > len(ending) {
-		return out, usageError("fault %q: no such fault is in force", ids[0])
+	for _, l := range f.leases {
+		if slices.Contains(named, l) || len(u.IDs) == 0 && l.isActive() || !u.IsHolder && slices.ContainsFunc(named, l.isTwinOf) {
+			selected = append(selected, l)
+		}
 	}
+	return selected, nil
+}
+
+func (f *Faults) clearFaults(ctx context.Context, u supervision.Unwanted) (supervision.Cleared, error) {
+	out := supervision.Cleared{Cleared: []supervision.Held{}}
 	f.mu.Lock()
-	f.clearing = append(f.clearing, ending...)
+	selected, err := f.selectLeases(u)
+	var listed []*lease
+	for i, l := range selected {
+		out.Lapsed = append(out.Lapsed, l.renewals.lapsedBy(time.Now())...)
+		if !slices.ContainsFunc(selected[i:], l.isTwinOf) {
+			listed = append(listed, l)
+		}
+	}
+	if u.IsReset {
+		for _, l := range selected {
+			l.markEnded(supervision.Removed)
+		}
+		selected = nil
+	}
+	f.clearing = append(f.clearing, selected...)
 	f.mu.Unlock()
+	if err != nil {
+		return out, err
+	}
 	var group sync.WaitGroup
-	errs := make([]error, len(ending))
-	for i, l := range ending {
+	errs := make([]error, len(selected))
+	for i, l := range selected {
 		group.Go(func() { errs[i] = f.endLease(l) })
 	}
 	group.Wait()
 	out.Clean, out.Silent = f.sendUntilConfirmed(ctx, u.ConfirmTimeoutMS, func(string) bool { return true })
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for i, l := range ending {
-		out.Cleared[i].Hits = l.describe().Hits
+	for _, l := range listed {
+		out.Cleared = append(out.Cleared, l.describe())
+	}
+	for _, l := range selected {
 		at := slices.Index(f.clearing, l)
 		f.clearing = slices.Delete(f.clearing, at, at+1)
 	}
@@ -315,6 +356,11 @@ func (f *Faults) endLease(l *lease) error {
 	defer f.mu.Unlock()
 	f.leases = slices.DeleteFunc(f.leases, func(other *lease) bool { return other == l })
 	return nil
+}
+
+// sendTo gives a process its faults, and waits for one response.
+func (f *Faults) sendTo(ctx context.Context, member string) {
+	f.sendFaults(ctx, func(name string) bool { return name == member && f.hasFaultsFor(name) })
 }
 
 // Push sends the faults to the processes immediately, for example after one has started.
@@ -394,143 +440,4 @@ func (f *Faults) expireLeases(ending *sync.WaitGroup) time.Duration {
 		})
 	}
 	return next
-}
-
-// concernsProcess reports whether a fault must be sent to the named process, which applies the fault or counts its hits.
-func concernsProcess(f fault.Fault, name string) bool {
-	switch f.Kind {
-	case fault.Link:
-		return slices.Contains(f.On, name) || slices.Contains(f.To, name)
-	case fault.Disk, fault.Clock, fault.Certificate:
-		return slices.Contains(f.On, name)
-	case fault.Snapshots, fault.Backend, fault.DNS, fault.Endpoints:
-		// Send these to all processes, because every node sends snapshots and may commit DNS changes, every
-		// edge calls backends, and every DNS server answers queries.
-		return true
-	}
-	// Any edge may count the hits of an outage.
-	return f.IsOutage()
-}
-
-func (f *Faults) hasFaultsFor(name string) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.faulty[name] || slices.ContainsFunc(f.leases, func(l *lease) bool { return concernsProcess(l.fault, name) })
-}
-
-// sendTimeout limits how long a process may take to respond, so that a hung process does not delay the
-// renewals of the others.
-const sendTimeout = fault.Renew
-
-// SilentBecausePaused is the reason in Added.Silent and Cleared.Silent for a paused process.
-const SilentBecausePaused = "it does not answer, because it is paused"
-
-var errPaused = errors.New(SilentBecausePaused)
-
-// mayStillAnswer reports whether it is worth asking one of the silent processes again. A paused process gets its faults
-// when it resumes.
-func mayStillAnswer(silent map[string]string) bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(silent)), func(reason string) bool { return reason != SilentBecausePaused })
-}
-
-// sendFaults sends the current list of faults to the running processes that the filter who selects. Each process
-// gets only the faults that concern it. sendFaults returns the processes that confirmed their list, and the
-// reason for each process that did not.
-func (f *Faults) sendFaults(ctx context.Context, who func(name string) bool) (confirmed []string, silent map[string]string) {
-	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
-	defer cancel()
-	addresses := f.cfg.Addresses()
-	var asking sync.WaitGroup
-	var mu sync.Mutex
-	for name := range addresses {
-		admin, secret, running := f.cfg.Endpoint(name)
-		paused := f.cfg.Paused != nil && f.cfg.Paused(name)
-		if !running || paused {
-			f.forgetRenewals(name)
-		}
-		if !running || !who(name) {
-			continue
-		}
-		asking.Go(func() {
-			// Waiting for a paused process would delay the start and the end of every fault. The process would also
-			// read the outdated lists, in any order, when it resumes.
-			err := errPaused
-			if !paused {
-				err = f.sendFaultsTo(ctx, name, fault.Client{Address: admin, Secret: secret}, addresses)
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			if err == nil {
-				confirmed = append(confirmed, name)
-				return
-			}
-			if silent == nil {
-				silent = map[string]string{}
-			}
-			silent[name] = err.Error()
-			if errors.Is(err, context.DeadlineExceeded) {
-				silent[name] = "it does not answer"
-			}
-		})
-	}
-	asking.Wait()
-	slices.Sort(confirmed)
-	return confirmed, silent
-}
-
-// sendUntilConfirmed repeats sendFaults until all selected processes have confirmed, or until timeoutMS milliseconds
-// have passed.
-func (f *Faults) sendUntilConfirmed(
-	ctx context.Context, timeoutMS int64, who func(name string) bool,
-) (confirmed []string, silent map[string]string) {
-	began := time.Now()
-	for {
-		confirmed, silent = f.sendFaults(ctx, who)
-		if !mayStillAnswer(silent) || time.Since(began).Milliseconds() >= timeoutMS || !sched.Sleep(ctx, resendInterval) {
-			return confirmed, silent
-		}
-	}
-}
-
-func (f *Faults) sendFaultsTo(ctx context.Context, name string, client fault.Client, addresses map[string][]string) error {
-	f.mu.Lock()
-	turn := f.sendLocks[name]
-	if turn == nil {
-		turn = new(sync.Mutex)
-		f.sendLocks[name] = turn
-	}
-	f.mu.Unlock()
-	turn.Lock()
-	defer turn.Unlock()
-	want := []fault.Leased{}
-	f.mu.Lock()
-	for _, l := range slices.Concat(f.leases, f.storing) {
-		if concernsProcess(l.fault, name) {
-			want = append(want, fault.Leased{ID: l.id, Fault: l.fault})
-		}
-	}
-	f.mu.Unlock()
-	sent := time.Now()
-	got, err := client.Put(ctx, want, addresses)
-	if err != nil {
-		return err
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, l := range slices.Concat(f.leases, f.clearing) {
-		// Keep the larger count, because a restarted process counts from 0 again.
-		l.hits[name] = max(l.hits[name], got.Hits[l.id])
-		if slices.ContainsFunc(want, func(w fault.Leased) bool { return w.ID == l.id }) {
-			l.renewals.recordRenewal(name, sent, time.Now())
-		}
-	}
-	if len(got.Faults) > 0 {
-		f.faulty[name] = true
-	} else {
-		delete(f.faulty, name)
-	}
-	if len(got.Faults) != len(want) {
-		return fmt.Errorf("%d faults are in force, not %d", len(got.Faults), len(want))
-	}
-	return nil
 }

@@ -33,6 +33,7 @@ type party struct {
 
 	mu     sync.Mutex
 	silent map[string]bool
+	pids   map[string]int
 }
 
 func newParty(t *testing.T, names ...string) *party {
@@ -68,7 +69,11 @@ func newParty(t *testing.T, names ...string) *party {
 			}
 			return addresses
 		},
-		Endpoint: func(name string) (string, string, bool) { return p.admins[name], "secret", true },
+		Endpoint: func(name string) (FaultEndpoint, bool) {
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			return FaultEndpoint{Client: fault.Client{Address: p.admins[name], Secret: "secret"}, Role: fault.Node, PID: p.pids[name]}, true
+		},
 		Impose: func(_ context.Context, f fault.Fault) (func() error, error) {
 			p.mu.Lock()
 			defer p.mu.Unlock()
@@ -131,6 +136,33 @@ func TestClearedFaultsHaveHits(t *testing.T) {
 		if err != nil || cleared.Cleared[0].Hits != want {
 			t.Errorf("%s: %+v, %v; want %d hits", text, cleared, err, want)
 		}
+	}
+}
+
+// Hits are incomplete only if a process that the fault concerns is silent, or has exited.
+func TestHitsOfLostProcesses(t *testing.T) {
+	p := newParty(t, "n1", "n2")
+	p.want(t, "disk n1 full")
+	p.sets["n1"].Disk(fault.Write)
+	for _, step := range []struct {
+		name         string
+		silent       map[string]bool
+		pids         map[string]int
+		isIncomplete bool
+	}{
+		{"another process has restarted", nil, map[string]int{"n2": 1}, false},
+		{"the process is silent", map[string]bool{"n1": true}, nil, true},
+		{"the process responds again", nil, nil, false},
+		{"the process has restarted", nil, map[string]int{"n1": 1}, true},
+	} {
+		p.mu.Lock()
+		p.silent = step.silent
+		p.pids = step.pids
+		p.mu.Unlock()
+		poll.Until(t, "the right state after "+step.name, func() bool {
+			p.sendFaults(t.Context(), p.hasFaultsFor)
+			return p.List()[0].HitsIncomplete == step.isIncomplete && p.List()[0].Hits >= 1
+		})
 	}
 }
 
@@ -220,7 +252,7 @@ func TestHalfAFault(t *testing.T) {
 func TestClearDoesNotAskPausedMember(t *testing.T) {
 	faults := NewFaults(FaultsConfig{
 		Addresses: func() map[string][]string { return map[string][]string{"n1": nil} },
-		Endpoint:  func(string) (admin, secret string, running bool) { return "127.0.0.1:1", "", true },
+		Endpoint:  func(string) (FaultEndpoint, bool) { return FaultEndpoint{}, true },
 		Paused:    func(string) bool { return true },
 	})
 	cleared, err := faults.clearFaults(t.Context(), supervision.Unwanted{})

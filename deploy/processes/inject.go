@@ -56,7 +56,7 @@ func (s *Supervisor) startProcessFault(ctx context.Context, f fault.Fault) (end 
 		return end, err
 	case fault.Loop:
 		return s.repeatAndRelaunch(members, f.Time, func(m *member) error {
-			s.faults.hitProcess(f, m.ID)
+			s.faults.hitProcess(f)
 			return m.Kill()
 		}), nil
 	case fault.Memory:
@@ -73,7 +73,7 @@ func (s *Supervisor) startProcessFault(ctx context.Context, f fault.Fault) (end 
 				return nil
 			}
 			s.log.Info("killed, because it uses too much memory", "member", m.ID, "bytes", used, "limit", f.Bytes)
-			s.faults.hitProcess(f, m.ID)
+			s.faults.hitProcess(f)
 			return m.Kill()
 		}), nil
 	}

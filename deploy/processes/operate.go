@@ -170,5 +170,9 @@ func (s *Supervisor) awaitReady(ctx context.Context, m *member) error {
 	if err != nil {
 		return s.withLastLogMessage(m, err)
 	}
+	if s.faults != nil {
+		// The caller's next request must meet the faults.
+		s.faults.sendTo(ctx, m.ID)
+	}
 	return nil
 }

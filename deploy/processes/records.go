@@ -5,118 +5,145 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/posternhq/postern/internal/channel"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/supervision"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// recordTimeout limits how long the cluster may take to store a DNS or endpoint fault in its replicated
-// state, or to remove it.
+// Outages, DNS faults and endpoint faults exist only as records in the cluster's state, with one record for each target. A
+// lease merely decides when to remove its record, and ends if anything else removes or replaces that record.
 //
-// Such a fault is stored without an expiry. An expiry would be measured on the simulated DNS clock, which
-// users advance while the fault is active. If the supervisor is killed, `postern fault clear` removes the
-// fault.
-const recordTimeout = 5 * time.Second
+// The records have no expiry, because that of a DNS fault would be measured on the simulated DNS clock, which users advance
+// while the fault is active. If the supervisor is killed, `postern fault clear` removes them.
 
-// records tracks the DNS and endpoint faults that this supervisor has stored in the cluster's replicated
-// state. The cluster stores one record per kind and target, so several active faults (leases) can share a
-// record. The record then reflects the newest of them, and is removed when the last one ends.
-type records struct {
-	// mu is held while a record is changed, so that an older change cannot overwrite a newer one.
-	mu     sync.Mutex
-	wanted []*faultRecord
-}
+const (
+	// recordTimeout limits how long the cluster may take to store a record, or to remove it.
+	recordTimeout = 5 * time.Second
+	// followTimeout limits how long a list of the faults waits for a cluster that may have no leader.
+	followTimeout = 2 * time.Second
+)
 
-// faultRecord is the request that stores one active fault in the cluster's state, together with the key of its
-// record.
-type faultRecord struct {
-	key     recordKey
-	request *adminv1.SetDnsFaultRequest
-}
-
-// recordKey is the key that identifies a record in the cluster.
-type recordKey struct{ kind, place, name, zone, outageID string }
-
-func recordKeyOf(r interface {
-	GetKind() string
-	GetPlace() string
-	GetName() string
-	GetZone() string
-	GetOutage() string
-}) recordKey {
-	if f, err := fault.Parse(r.GetOutage()); err == nil {
-		return recordKey{outageID: f.OutageID()}
-	}
-	return recordKey{kind: r.GetKind(), place: r.GetPlace(), name: r.GetName(), zone: r.GetZone()}
-}
-
-// newestFor returns the most recently added fault that is stored under the key t, or nil if there is none.
-func (r *records) newestFor(t recordKey) *faultRecord {
-	for _, w := range slices.Backward(r.wanted) {
-		if w.key == t {
-			return w
-		}
-	}
-	return nil
-}
-
-// storeInCluster stores a DNS or endpoint fault in the cluster's replicated state. It sets l.undo to a function
-// that removes the record again, or restores another active fault with the same target.
-func (f *Faults) storeInCluster(ctx context.Context, l *lease) error {
-	request := fault.Record(l.fault)
-	w := &faultRecord{recordKeyOf(request), request}
-	f.records.mu.Lock()
-	defer f.records.mu.Unlock()
-	f.records.wanted = append(f.records.wanted, w)
-	l.undo = func() error {
-		f.records.mu.Lock()
-		defer f.records.mu.Unlock()
-		isReplaced := slices.Contains(f.records.wanted, w) && f.records.newestFor(w.key) != w
-		f.records.wanted = slices.DeleteFunc(f.records.wanted, func(other *faultRecord) bool { return other == w })
-		if isReplaced {
-			// To write the newer fault again would restart its first N requests.
-			return nil
-		}
-		if other := f.records.newestFor(w.key); other != nil {
-			return f.writeRecord(context.Background(), other)
-		}
-		return f.callAdmin(context.Background(), w.removeFromCluster)
-	}
-	if err := f.writeRecord(ctx, w); err != nil {
-		// The user reads this error, so omit gRPC's prefix.
-		return errors.New(status.Convert(err).Message())
-	}
-	return nil
-}
-
-// removeFromCluster removes the record.
-func (w *faultRecord) removeFromCluster(ctx context.Context, client adminv1.AdminClient) error {
-	list, err := client.ListDnsFaults(ctx, &adminv1.ListDnsFaultsRequest{})
-	if err != nil {
+// storeInCluster stores the fault of a new lease, and returns the text of the fault that it has replaced. It sets l.undo unless
+// the cluster has refused the fault. Faults.recording is held.
+func (f *Faults) storeInCluster(ctx context.Context, l *lease) (replaced string, err error) {
+	var response *adminv1.SetDnsFaultResponse
+	err = f.callAdmin(ctx, func(ctx context.Context, client adminv1.AdminClient) (err error) {
+		response, err = client.SetDnsFault(ctx, fault.Record(l.fault))
 		return err
+	})
+	if !channel.Permanent(err) {
+		l.undo = func() error { return f.removeFromCluster(l) }
 	}
-	for _, f := range list.GetFaults() {
-		if w.key != recordKeyOf(f) {
-			continue
+	if err != nil {
+		// The user reads this error, so omit gRPC's prefix.
+		return "", errors.New(status.Convert(err).Message())
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	l.record = response.GetFault()
+	for _, earlier := range f.leases {
+		switch {
+		case !earlier.isActive() || !l.fault.SharesRecordWith(earlier.fault):
+		case earlier.until.IsZero():
+			// No command holds the earlier fault, so even the very same fault replaces it.
+			earlier.markEnded(supervision.ReplacedBy(l.fault.String()))
+		default:
+			earlier.follow(l.record)
 		}
-		// NotFound means that the record has been cleared by other means.
-		request := &adminv1.ClearDnsFaultsRequest{Ids: []string{f.GetId()}}
-		if _, err := client.ClearDnsFaults(ctx, request); status.Code(err) != codes.NotFound {
+	}
+	return l.fault.ReplacedText(response), nil
+}
+
+// findRecord returns the record that the cluster has for a fault's target, or nil.
+func findRecord(records []*adminv1.DnsFault, f fault.Fault) *adminv1.DnsFault {
+	for _, record := range records {
+		if stored, ok := fault.Recorded(record); ok && stored.SharesRecordWith(f) {
+			return record
+		}
+	}
+	return nil
+}
+
+// follow updates a lease from the current record of its target, which may be nil. Faults.mu is held.
+func (l *lease) follow(record *adminv1.DnsFault) {
+	stored, _ := fault.Recorded(record)
+	switch {
+	case record == nil:
+		l.markEnded(supervision.Removed)
+	case stored.Replaces(l.fault):
+		l.markEnded(supervision.ReplacedBy(stored.String()))
+	case l.record != nil:
+		l.record = record
+	}
+}
+
+// followRecords ends the leases whose records are gone. Without a leader, no record changes, and so the leases stay.
+func (f *Faults) followRecords(ctx context.Context) {
+	f.mu.Lock()
+	known := map[*lease]*adminv1.DnsFault{}
+	for _, l := range f.leases {
+		if l.record != nil {
+			known[l] = l.record
+		}
+	}
+	f.mu.Unlock()
+	if len(known) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, followTimeout)
+	defer cancel()
+	_ = f.callAdmin(ctx, func(ctx context.Context, client adminv1.AdminClient) error {
+		list, err := client.ListDnsFaults(ctx, &adminv1.ListDnsFaultsRequest{})
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		for l, record := range known {
+			// The list may be older than a change that this supervisor has made meanwhile.
+			if err == nil && l.record == record {
+				l.follow(findRecord(list.GetFaults(), l.fault))
+			}
+		}
+		return err
+	})
+}
+
+// removeFromCluster removes the record of a lease, unless it has been replaced, or another lease holds it too.
+func (f *Faults) removeFromCluster(l *lease) error {
+	f.recording.Lock()
+	defer f.recording.Unlock()
+	f.mu.Lock()
+	holdsRecord := func(other *lease) bool {
+		return other != l && other.record != nil && other.fault.SharesRecordWith(l.fault)
+	}
+	isLastHolder := l.isActive() && !slices.ContainsFunc(f.leases, holdsRecord)
+	l.record = nil
+	f.mu.Unlock()
+	if !isLastHolder {
+		return nil
+	}
+	return f.callAdmin(context.Background(), func(ctx context.Context, client adminv1.AdminClient) error {
+		list, err := client.ListDnsFaults(ctx, &adminv1.ListDnsFaultsRequest{})
+		if err != nil {
 			return err
 		}
-	}
-	return nil
-}
-
-// writeRecord writes w's record to the cluster.
-func (f *Faults) writeRecord(ctx context.Context, w *faultRecord) error {
-	return f.callAdmin(ctx, func(ctx context.Context, client adminv1.AdminClient) error {
-		_, err := client.SetDnsFault(ctx, w.request)
+		record := findRecord(list.GetFaults(), l.fault)
+		f.mu.Lock()
+		l.follow(record)
+		hasEnded := !l.isActive()
+		f.mu.Unlock()
+		if hasEnded {
+			return nil
+		}
+		// NotFound means that the record has just been cleared by other means.
+		_, err = client.ClearDnsFaults(ctx, &adminv1.ClearDnsFaultsRequest{Ids: []string{record.GetId()}})
+		if status.Code(err) == codes.NotFound {
+			return nil
+		}
 		return err
 	})
 }
@@ -156,13 +183,14 @@ func (s *Supervisor) peerAddresses() map[string][]string {
 	return out
 }
 
-func (s *Supervisor) adminEndpoint(name string) (admin, secret string, running bool) {
+func (s *Supervisor) adminEndpoint(name string) (process FaultEndpoint, running bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, m := range s.members {
 		if m.ID == name {
-			return m.Admin, s.state.Control.Secret, m.Running()
+			client := fault.Client{Address: m.Admin, Secret: s.state.Control.Secret}
+			return FaultEndpoint{Client: client, Role: m.role, PID: m.PID()}, m.Running()
 		}
 	}
-	return "", "", false
+	return FaultEndpoint{}, false
 }

@@ -6,33 +6,44 @@ import (
 	"maps"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc"
 
+	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/supervision"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
 // recorder is a cluster that records only name server faults, as their lag by ID.
 type recorder struct {
 	adminv1.AdminClient
-	lags   map[string]int64
-	writes int
+	lags map[string]int64
 }
 
 func (r *recorder) SetDnsFault(_ context.Context, req *adminv1.SetDnsFaultRequest, _ ...grpc.CallOption) (*adminv1.SetDnsFaultResponse, error) {
 	if req.GetDurationMs() != 0 {
 		return nil, errors.New("the fault would end when somebody advances the DNS clock")
 	}
-	r.writes++
-	r.lags[req.GetKind()+"@"+req.GetPlace()] = req.GetLagMs()
-	return &adminv1.SetDnsFaultResponse{}, nil
+	id := req.GetKind() + "@" + req.GetPlace()
+	response := &adminv1.SetDnsFaultResponse{}
+	if _, exists := r.lags[id]; exists {
+		response.Replaced = r.describe(id)
+	}
+	r.lags[id] = req.GetLagMs()
+	response.Fault = r.describe(id)
+	return response, nil
+}
+
+func (r *recorder) describe(id string) *adminv1.DnsFault {
+	kind, place, _ := strings.Cut(id, "@")
+	return &adminv1.DnsFault{Id: id, Kind: kind, Place: place, LagMs: r.lags[id]}
 }
 
 func (r *recorder) ListDnsFaults(context.Context, *adminv1.ListDnsFaultsRequest, ...grpc.CallOption) (*adminv1.ListDnsFaultsResponse, error) {
 	list := &adminv1.ListDnsFaultsResponse{}
 	for id := range r.lags {
-		kind, place, _ := strings.Cut(id, "@")
-		list.Faults = append(list.Faults, &adminv1.DnsFault{Id: id, Kind: kind, Place: place})
+		list.Faults = append(list.Faults, r.describe(id))
 	}
 	return list, nil
 }
@@ -44,38 +55,112 @@ func (r *recorder) ClearDnsFaults(_ context.Context, req *adminv1.ClearDnsFaults
 	return &adminv1.ClearDnsFaultsResponse{}, nil
 }
 
-// Two faults that the cluster stores in one record end independently.
-func TestFaultsWithOneRecord(t *testing.T) {
-	p := newParty(t)
-	r := &recorder{lags: map[string]int64{}}
-	p.cfg.Admin = func() (adminv1.AdminClient, func(), error) { return r, func() {}, nil }
-	first, second, third := p.want(t, "dns ns1 lag 1s"), p.want(t, "dns ns1 lag 2s"), p.want(t, "dns ns1 lag 2s")
-	for _, step := range []struct {
-		end  []string
-		want map[string]int64
-	}{
-		{[]string{third.ID}, map[string]int64{"dns-lag@ns1": 2000}},
-		{[]string{second.ID}, map[string]int64{"dns-lag@ns1": 1000}},
-		{[]string{first.ID}, map[string]int64{}},
-	} {
-		if err := p.Clear(t.Context(), step.end...); err != nil || !maps.Equal(r.lags, step.want) {
-			t.Errorf("after the end of %v: %v, want %v (%v)", step.end, r.lags, step.want, err)
-		}
+// recordingParty is a party whose cluster is a recorder.
+type recordingParty struct {
+	*party
+	recorder
+	t *testing.T
+}
+
+func newRecordingParty(t *testing.T) *recordingParty {
+	p := &recordingParty{party: newParty(t), recorder: recorder{lags: map[string]int64{}}, t: t}
+	p.cfg.Admin = func() (adminv1.AdminClient, func(), error) { return &p.recorder, func() {}, nil }
+	return p
+}
+
+// hold adds a fault as a command does that keeps running.
+func (p *recordingParty) hold(text string) supervision.Added {
+	p.t.Helper()
+	f, err := fault.Parse(text)
+	if err != nil {
+		p.t.Fatal(err)
 	}
-	p.want(t, "dns ns2 down")
-	p.want(t, "dns ns2 down")
-	if err := p.Clear(t.Context()); err != nil || len(r.lags) != 0 {
-		t.Errorf("after the end of all: %v (%v)", r.lags, err)
+	added, err := p.addFault(p.t.Context(), supervision.Wanted{Fault: f, ForMS: time.Hour.Milliseconds()})
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	return added
+}
+
+// release ends a fault as its holder does.
+func (p *recordingParty) release(added supervision.Added) supervision.Held {
+	p.t.Helper()
+	cleared, err := p.clearFaults(p.t.Context(), supervision.Unwanted{IDs: []string{added.Fault.ID}, IsHolder: true})
+	if err != nil || len(cleared.Cleared) != 1 {
+		p.t.Fatalf("releasing %s: %+v, %v", added.Fault.Fault, cleared, err)
+	}
+	return cleared.Cleared[0]
+}
+
+// expectLag checks the only record, and that the list has the same fault. A lag of 0 means no fault.
+func (p *recordingParty) expectLag(lag time.Duration) {
+	p.t.Helper()
+	want := map[string]int64{}
+	if lag > 0 {
+		want["dns-lag@ns1"] = lag.Milliseconds()
+	}
+	if listed := p.List(); !maps.Equal(p.lags, want) || len(listed) != len(want) || lag > 0 && listed[0].Fault.Time != lag {
+		p.t.Errorf("got the records %v and the list %v, want the lag %v", p.lags, listed, lag)
 	}
 }
 
-func TestEndOfReplacedFaultLeavesTheRecordAlone(t *testing.T) {
-	p := newParty(t)
-	r := &recorder{lags: map[string]int64{}}
-	p.cfg.Admin = func() (adminv1.AdminClient, func(), error) { return r, func() {}, nil }
-	replaced := p.want(t, "dns ns1 lag 1s")
-	p.want(t, "dns ns1 lag 2s")
-	if err := p.Clear(t.Context(), replaced.ID); err != nil || r.writes != 2 || r.lags["dns-lag@ns1"] != 2000 {
-		t.Errorf("got %v after %d writes (%v), want the lag 2000 after 2 writes", r.lags, r.writes, err)
+func TestReplacedFaultNeverReturns(t *testing.T) {
+	p := newRecordingParty(t)
+	first := p.hold("dns ns1 lag 1s")
+	second := p.hold("dns ns1 lag 2s")
+	if second.Replaced != "dns ns1 lag 1s" {
+		t.Errorf("the second fault has replaced %q", second.Replaced)
+	}
+	p.expectLag(2 * time.Second)
+	if err := p.Clear(t.Context(), first.Fault.ID); err == nil {
+		t.Error("a replaced fault could be cleared")
+	}
+	p.release(second)
+	p.expectLag(0)
+	p.hold("dns ns1 lag 1s")
+	if got, want := p.release(first).EndedBy, supervision.ReplacedBy("dns ns1 lag 2s"); got != want {
+		t.Errorf("the first holder learns that its fault was %q, want %q", got, want)
+	}
+	p.expectLag(time.Second)
+}
+
+func TestTwoHoldersKeepOneFault(t *testing.T) {
+	for firstToEnd := range 2 {
+		p := newRecordingParty(t)
+		holders := []supervision.Added{p.hold("dns ns1 lag 1s"), p.hold("dns ns1 lag 1s")}
+		p.expectLag(time.Second)
+		p.release(holders[firstToEnd])
+		p.expectLag(time.Second)
+		if last := p.release(holders[1-firstToEnd]); last.EndedBy != "" || holders[1].Replaced != "" {
+			t.Errorf("a holder was told of a replacement: %+v, %+v", last, holders[1])
+		}
+		p.expectLag(0)
+	}
+}
+
+func TestClearingTheListedFaultEndsAllItsLeases(t *testing.T) {
+	p := newRecordingParty(t)
+	p.hold("dns ns1 lag 1s")
+	p.hold("dns ns1 lag 1s")
+	if err := p.Clear(t.Context(), p.List()[0].ID); err != nil {
+		t.Fatal(err)
+	}
+	p.expectLag(0)
+}
+
+func TestLeaseFollowsItsRecord(t *testing.T) {
+	p := newRecordingParty(t)
+	held := p.hold("dns ns1 lag 1s")
+	clear(p.lags)
+	p.followRecords(t.Context())
+	p.expectLag(0)
+	if got := p.release(held).EndedBy; got != supervision.Removed {
+		t.Errorf("the holder learns that its fault was %q", got)
+	}
+
+	held = p.hold("dns ns1 lag 1s")
+	p.lags["dns-lag@ns1"] = 2000
+	if got := p.release(held).EndedBy; got == "" || len(p.lags) != 1 {
+		t.Errorf("after another command has replaced the record, the fault was %q, and the records are %v", got, p.lags)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/outage"
 )
 
 // Only the first requests have their connections refused, and open connections break.
@@ -102,14 +103,45 @@ func TestEndOfATLSConnectionIsNoRequest(t *testing.T) {
 	}
 }
 
-func TestOnlyTheNewestOfEqualOutagesIsHit(t *testing.T) {
-	const text = "api orders status 503 first 2"
-	f := must(t, text)[0].Fault
+func TestSetReportsTheHitsOfItsTally(t *testing.T) {
+	f := must(t, "api orders status 503")[0].Fault
+	stored := f.Outage()
+	stored.BeganAt = 2
+	inForce := outage.List{stored}
+	tally := outage.NewTally("", func() outage.List { return inForce })
 	s := NewSet("edge1")
-	s.Hold(Leased{"old", f}, Leased{"new", f})
-	s.HitOutage(text)
-	if hits := s.Hits(); !maps.Equal(hits, map[string]int64{"new": 1}) {
-		t.Errorf("got the hits %v, want one of the new outage", hits)
+	s.ReadOutagesFrom(tally)
+	s.Hold(Leased{OutageLeaseID("earlier", 1), f}, Leased{OutageLeaseID("current", 2), f}, Leased{"of 1.6.0", f})
+	inForce.Draw(tally)
+	want := map[string]int64{OutageLeaseID("current", 2): 1, "of 1.6.0": 1}
+	if hits := s.Hits(); !maps.Equal(hits, want) {
+		t.Errorf("got the hits %v, want %v", hits, want)
+	}
+	inForce = nil
+	tally.Update()
+	s.Hold()
+	if hits := s.Hits(); !maps.Equal(hits, want) {
+		t.Errorf("after the outage, got the hits %v, want %v", hits, want)
+	}
+}
+
+func TestWhoCountsHits(t *testing.T) {
+	for text, want := range map[string][]Role{
+		"api orders down":          {Edge},
+		"backend 127.0.0.1:1 down": {Edge},
+		"function orders down":     {Node, Edge},
+		"region us-west-2 down":    {Node, Edge},
+		"calls all throttle":       {Node},
+		"snapshots edges corrupt":  {Node},
+		"dns all lag 1s":           {Node},
+		"endpoints all late 1s":    {Node},
+		"dns all servfail":         {DNSServer},
+		"disk all full":            {Node, Edge, DNSServer},
+	} {
+		f := must(t, text)[0].Fault
+		if got := slices.DeleteFunc([]Role{Node, Edge, DNSServer}, func(r Role) bool { return !f.IsCountedBy(r) }); !slices.Equal(got, want) {
+			t.Errorf("%s is counted by %v, want %v", text, got, want)
+		}
 	}
 }
 

@@ -1,7 +1,11 @@
 package fault
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/posternhq/postern/internal/outage"
 	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
@@ -15,6 +19,28 @@ type counter struct {
 	outage.Count
 	// rule is the result of Fault.Rule.
 	rule *outagev1.Outage
+	// tallied is the Count in which the process's Tally counts the hits of an outage, once that Count is known.
+	tallied *outage.Count
+}
+
+// OutageLeaseID returns the ID under which a supervisor asks a Set for the hits of the outage that began at a time.
+func OutageLeaseID(id string, beganAt int64) string { return fmt.Sprint(id, "@", beganAt) }
+
+// beganAt reverses OutageLeaseID. It returns 0 for the IDs of release 1.6.0, whose supervisor outlasts an upgrade.
+func (l Leased) beganAt() int64 {
+	_, digits, _ := strings.Cut(l.ID, "@")
+	beganAt, _ := strconv.ParseInt(digits, 10, 64)
+	return beganAt
+}
+
+// ReadOutagesFrom names the Tally that counts the hits of outages, which a Set only reports. The receiver may be nil.
+func (s *Set) ReadOutagesFrom(tally *outage.Tally) {
+	if s == nil {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.tally = tally
 }
 
 // counters lists the counters of the faults that apply to a link, a disk or a whole process.
@@ -63,7 +89,10 @@ func (s *Set) Hits() map[string]int64 {
 	defer s.mu.Unlock()
 	hits := map[string]int64{}
 	for _, c := range s.counters {
-		if n := c.Hits(); n > 0 {
+		if c.Fault.IsOutage() {
+			c.tallied = cmp.Or(s.tally.Find(c.rule.GetFault(), c.beganAt()), c.tallied)
+		}
+		if n := cmp.Or(c.tallied, &c.Count).Hits(); n > 0 {
 			hits[c.ID] = n
 		}
 	}
@@ -94,4 +123,20 @@ func (s *Set) HitCertificate() {
 // has affected.
 func (s *Set) HitRecorded(record *statev1.DnsFault) {
 	s.hitIf(func(f Fault) bool { return f.StoredAs(record) })
+}
+
+// IsCountedBy reports whether a process with the role can count hits of the fault.
+func (f Fault) IsCountedBy(role Role) bool {
+	switch {
+	case f.Kind == Function, f.Kind == Region:
+		// Nodes serve Invoke and the URLs of functions.
+		return role != DNSServer
+	case f.Kind == Calls, f.Kind == Snapshots, f.Has(DelaysChanges):
+		return role == Node
+	case f.Kind == DNS:
+		return role == DNSServer
+	case f.IsOutage(), f.Kind == Backend:
+		return role == Edge
+	}
+	return true
 }

@@ -3,6 +3,7 @@ package fault
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -10,16 +11,16 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// Local does for a cluster in one process what a supervisor does for separate processes: it holds the backend faults, and
-// counts the hits of DNS and endpoint faults. It is safe for concurrent use. A nil Local has no faults, and counts nothing.
+// Local does for a cluster in one process what a supervisor does for separate processes: it gives the faults to the
+// sets that apply or count them. It is safe for concurrent use. A nil Local has no faults, and counts nothing.
 type Local struct {
 	mu       sync.Mutex
 	edges    []*Set
 	backends []localFault
-	// added counts all backend faults so far, so that no ID is used twice.
-	added int
-	// recordedHits holds the hits of DNS and endpoint faults, by their IDs.
-	recordedHits map[string]int64
+	// added counts the backend faults so far, and begun the other faults, so that no ID is used twice.
+	added, begun int
+	// recorded counts the hits of DNS and endpoint faults for all nodes and DNS servers.
+	recorded Set
 }
 
 type localFault struct {
@@ -108,40 +109,37 @@ func (l *Local) describe(f localFault) *adminv1.DnsFault {
 	return described
 }
 
-// BeginRecorded starts to count the hits of the DNS or endpoint fault with an ID.
-func (l *Local) BeginRecorded(id string) {
-	if l == nil {
+// BeginRecorded starts to count the hits of a DNS or endpoint fault afresh.
+func (l *Local) BeginRecorded(record *adminv1.DnsFault) {
+	f, ok := Recorded(record)
+	if l == nil || !ok {
 		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.recordedHits == nil {
-		l.recordedHits = map[string]int64{}
-	}
-	l.recordedHits[id] = 0
+	l.begun++
+	counted, _ := l.recorded.List()
+	counted = slices.DeleteFunc(counted, func(earlier Leased) bool { return f.SharesRecordWith(earlier.Fault) })
+	l.recorded.Hold(append(counted, Leased{ID: strconv.Itoa(l.begun), Fault: f})...)
 }
 
 // HitRecorded is like Set.HitRecorded.
 func (l *Local) HitRecorded(record *statev1.DnsFault) {
-	if l == nil {
-		return
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if _, isCounted := l.recordedHits[record.GetId()]; isCounted {
-		l.recordedHits[record.GetId()]++
+	if l != nil {
+		l.recorded.HitRecorded(record)
 	}
 }
 
 // RecordedHits returns the hits of a DNS or endpoint fault, or nil if this process has not seen the fault begin.
-func (l *Local) RecordedHits(id string) *int64 {
+func (l *Local) RecordedHits(f Fault) *int64 {
 	if l == nil {
 		return nil
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if hits, isCounted := l.recordedHits[id]; isCounted {
-		return &hits
+	counted, _ := l.recorded.List()
+	for _, known := range counted {
+		if f.SharesRecordWith(known.Fault) {
+			return new(l.recorded.Hits()[known.ID])
+		}
 	}
 	return nil
 }

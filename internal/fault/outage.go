@@ -3,7 +3,6 @@ package fault
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -93,18 +92,3 @@ func (f Fault) NeedsTally() bool {
 
 // IsOfAllAPIs reports whether the fault has the kind API and the target all.
 func (f Fault) IsOfAllAPIs() bool { return f.Kind == API && f.On[0] == all }
-
-// HitOutage counts a request that the outage with this text has affected. Of equal outages, only the newest is in force.
-func (s *Set) HitOutage(text string) {
-	if s == nil {
-		return
-	}
-	if now := s.now.Load(); now != nil {
-		for _, c := range slices.Backward(now.counters) {
-			if c.rule.GetFault() == text {
-				c.Hit()
-				return
-			}
-		}
-	}
-}

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/posternhq/postern/internal/aws/partition"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -79,6 +81,36 @@ func (f Fault) StoredAs(record *statev1.DnsFault) bool {
 	own := Record(f)
 	return own.GetKind() == record.GetKind() && own.GetPlace() == record.GetPlace() &&
 		own.GetName() == record.GetName() && own.GetZone() == record.GetZone()
+}
+
+// SharesRecordWith reports whether the cluster stores two faults in one record, so that the later fault replaces the earlier.
+func (f Fault) SharesRecordWith(other Fault) bool {
+	if f.IsOutage() && other.IsOutage() {
+		return f.OutageID() == other.OutageID()
+	}
+	if !other.Recorded() {
+		return false
+	}
+	stored := Record(other)
+	return f.StoredAs(&statev1.DnsFault{
+		Kind:  stored.GetKind(),
+		Place: stored.GetPlace(),
+		Name:  stored.GetName(),
+		Zone:  stored.GetZone(),
+	})
+}
+
+// Replaces reports whether adding the fault ends an earlier one. The very same fault only begins afresh.
+func (f Fault) Replaces(earlier Fault) bool {
+	return f.SharesRecordWith(earlier) && !proto.Equal(Record(f), Record(earlier))
+}
+
+// ReplacedText returns the text of the fault that the cluster has ended in order to store this one, or "".
+func (f Fault) ReplacedText(stored *adminv1.SetDnsFaultResponse) string {
+	if earlier, ok := Recorded(stored.GetReplaced()); ok && f.Replaces(earlier) {
+		return earlier.String()
+	}
+	return ""
 }
 
 func fullName(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) + "." }

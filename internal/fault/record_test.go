@@ -27,3 +27,26 @@ func TestRecorded(t *testing.T) {
 		}
 	}
 }
+
+func TestReplaces(t *testing.T) {
+	for _, row := range []struct {
+		earlier, later string
+		replaces       bool
+	}{
+		{"api shop status 503", "api shop slow 1s", true},
+		{"api shop status 503", "api shop status 503", false},
+		{"api shop status 503", "api all slow 1s", false},
+		{"calls all throttle", "calls all slow 1s", false},
+		{"dns a.example lag 1s", "dns A.example lag 2s", true},
+		{"dns a.example lag 1s", "dns A.example lag 1s", false},
+		{"dns a.example lag 1s", "dns a.example down", false},
+		{"dns all down", "api all down", false},
+		{"backend 127.0.0.1:1 down", "backend 127.0.0.1:1 slow 1s", false},
+		{"disk n1 full", "dns n1.example down", false},
+	} {
+		pair := must(t, row.earlier, row.later)
+		if got := pair[1].Fault.Replaces(pair[0].Fault); got != row.replaces {
+			t.Errorf("%q replaces %q = %t, want %t", row.later, row.earlier, got, row.replaces)
+		}
+	}
+}

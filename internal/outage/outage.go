@@ -145,8 +145,9 @@ func (l List) Failing(timeout time.Duration) (all, some *outagev1.Outage) {
 
 // Effect is what outages do to one request. The zero Effect does nothing.
 type Effect struct {
-	// Delay precedes everything else.
-	Delay time.Duration
+	// Delay precedes everything else. DelayedBy is the text of the last outage that has added to it.
+	Delay     time.Duration
+	DelayedBy string
 	// Dropped is set if the request gets no response. Otherwise, a Status other than 0 replaces the response.
 	Dropped bool
 	Status  int
@@ -168,6 +169,7 @@ func (l List) Draw(tally *Tally) Effect {
 		case o.GetDelayNanos() > 0:
 			jitter := rand.Int64N(2*o.GetJitterNanos()+1) - o.GetJitterNanos()
 			effect.Delay += time.Duration(max(o.GetDelayNanos()+jitter, 0))
+			effect.DelayedBy = o.GetFault()
 		case o.GetStatus() != 0:
 			effect.Status = int(o.GetStatus())
 		default:

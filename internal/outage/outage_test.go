@@ -32,10 +32,10 @@ func TestDraw(t *testing.T) {
 		{Fault: "slow", Share: 1, DelayNanos: int64(time.Second), JitterNanos: int64(time.Second / 2)},
 		{Fault: "status", Share: 0.25, Status: 503},
 	}
-	hits := map[string]int{}
-	replaced := 0
+	tally := tallyOf("", outages...)
+	var replaced int64
 	for range draws {
-		effect := outages.Draw(NewTally("", func(fault string) { hits[fault]++ }))
+		effect := outages.Draw(tally)
 		if effect.Delay < time.Second/2 || effect.Delay > 3*time.Second/2 || effect.Dropped {
 			t.Fatalf("Draw() = %+v, want a delay of 0.5 s to 1.5 s", effect)
 		}
@@ -43,8 +43,9 @@ func TestDraw(t *testing.T) {
 			replaced++
 		}
 	}
+	hits := tally.Report().GetByKey()
 	// The bounds are more than ten standard deviations from the mean.
-	if replaced < 2000 || replaced > 3000 || hits["status"] != replaced || hits["slow"] != draws {
+	if replaced < 2000 || replaced > 3000 || hits[Key(outages[1])] != replaced || hits[Key(outages[0])] != draws {
 		t.Errorf("%d of %d responses were replaced, with the hits %v, want a quarter", replaced, draws, hits)
 	}
 }

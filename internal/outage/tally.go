@@ -2,8 +2,11 @@ package outage
 
 import (
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -37,21 +40,36 @@ func (c *Count) IsUsedUp(o *outagev1.Outage) bool {
 
 // nextNumber numbers a request. If the shared file cannot be written, this process counts on alone.
 func (c *Count) nextNumber() int64 {
-	if c.file != "" {
-		if number, err := appendByte(c.file); err == nil {
-			c.met.Store(number)
-			return number
-		}
+	if c.file == "" {
+		return c.met.Add(1)
 	}
-	return c.met.Add(1)
+	number, err := appendByte(c.file)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		// Another process knows that the outage has ended, and has removed the file.
+		number = math.MaxInt64
+	case err != nil:
+		return c.met.Add(1)
+	}
+	c.met.Store(number)
+	return number
+}
+
+// createFile creates an empty file, unless the file exists.
+func createFile(path string) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	return file.Close()
 }
 
 // appendByte returns the position after the new byte. Appending is atomic, so no two callers get the same position.
 func appendByte(path string) (int64, error) {
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return 0, err
-	}
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
 		return 0, err
 	}
@@ -68,21 +86,22 @@ func (c *Count) Hit() { c.hits.Add(1) }
 // Hits returns the number of hits in this process.
 func (c *Count) Hits() int64 { return c.hits.Load() }
 
-// Tally holds the Count of each outage that requests have met in one edge or node. It is safe for concurrent use. A nil
+// Tally holds the Count of each outage that is in force in one edge or node. It is safe for concurrent use. A nil
 // Tally counts nothing, and selects no request for an outage with first N.
 type Tally struct {
 	dir     string
-	onHit   func(fault string)
+	inForce func() List
 	started time.Time
 
 	mu     sync.Mutex
 	counts map[string]*Count
 }
 
-// NewTally returns a Tally that also reports each hit to onHit, which may be nil. The tallies of one data directory number
-// the first requests to a resource together, which needs neither a leader nor a network. If dataDir is "", the Tally counts alone.
-func NewTally(dataDir string, onHit func(fault string)) *Tally {
-	t := &Tally{onHit: onHit, started: time.Now(), counts: map[string]*Count{}}
+// NewTally returns a Tally of the outages that inForce returns, which must be at least as recent as those of any request.
+// The tallies of one data directory number the first requests to a resource together, which needs neither a leader nor a
+// network. If dataDir is "", the Tally counts alone.
+func NewTally(dataDir string, inForce func() List) *Tally {
+	t := &Tally{inForce: inForce, started: time.Now(), counts: map[string]*Count{}}
 	if dataDir != "" {
 		t.dir = filepath.Join(dataDir, "first-requests")
 	}
@@ -95,20 +114,71 @@ func (t *Tally) IsShared() bool { return t != nil && t.dir != "" }
 // Key identifies an outage in a report of hits. An outage that is added again starts afresh.
 func Key(o *outagev1.Outage) string { return fmt.Sprint(o.GetBeganAt(), " ", o.GetFault()) }
 
+// Update begins the counts of new outages, and deletes the counts and the files of those that have ended.
+func (t *Tally) Update() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.update()
+}
+
+func (t *Tally) update() {
+	current := map[string]*Count{}
+	for _, o := range t.inForce() {
+		key := Key(o)
+		if t.counts[key] == nil {
+			t.counts[key] = t.newCount(o)
+		}
+		current[key] = t.counts[key]
+	}
+	for key, c := range t.counts {
+		if current[key] == nil && c.file != "" {
+			// The other processes try to remove the file too.
+			_ = os.Remove(c.file)
+		}
+	}
+	t.counts = current
+}
+
+func (t *Tally) newCount(o *outagev1.Outage) *Count {
+	// Each node counts the calls of the AWS API by itself.
+	isOfResource := o.GetApi() != "" || o.GetFunction() != "" || len(o.GetInterfaces()) > 0
+	if t.IsShared() && isOfResource && o.GetFirst() > 0 {
+		file := filepath.Join(t.dir, fmt.Sprintf("%.12x", sha256.Sum256([]byte(Key(o)))))
+		if err := createFile(file); err == nil {
+			return &Count{file: file}
+		}
+	}
+	return &Count{}
+}
+
+// countOf returns the Count of an outage. If the outage has ended since a request began, its first requests are over.
 func (t *Tally) countOf(o *outagev1.Outage) *Count {
 	key := Key(o)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	c := t.counts[key]
-	if c == nil {
-		c = &Count{}
-		// Each node counts the calls of the AWS API by itself.
-		if t.IsShared() && (o.GetApi() != "" || o.GetFunction() != "" || len(o.GetInterfaces()) > 0) {
-			c.file = filepath.Join(t.dir, fmt.Sprintf("%.12x", sha256.Sum256([]byte(key))))
-		}
-		t.counts[key] = c
+	if t.counts[key] == nil {
+		t.update()
 	}
-	return c
+	if c := t.counts[key]; c != nil {
+		return c
+	}
+	ended := &Count{}
+	ended.met.Store(math.MaxInt64)
+	return ended
+}
+
+// Find returns the Count of the outage with a text that began at the given time, or at any time if beganAt is 0.
+// It returns nil if no such outage is in force. The Count remains readable after the outage has ended.
+func (t *Tally) Find(text string, beganAt int64) *Count {
+	if t == nil {
+		return nil
+	}
+	for _, o := range t.inForce() {
+		if o.GetFault() == text && (beganAt == 0 || o.GetBeganAt() == beganAt) {
+			return t.countOf(o)
+		}
+	}
+	return nil
 }
 
 // meet decides whether an outage affects a request, and counts the hit.
@@ -116,22 +186,12 @@ func (t *Tally) meet(o *outagev1.Outage) bool {
 	if t == nil {
 		return o.GetFirst() == 0 && new(Count).Selects(o)
 	}
-	isSelected := t.countOf(o).Selects(o)
+	c := t.countOf(o)
+	isSelected := c.Selects(o)
 	if isSelected {
-		t.Hit(o)
+		c.Hit()
 	}
 	return isSelected
-}
-
-// Hit counts a request that an outage has affected.
-func (t *Tally) Hit(o *outagev1.Outage) {
-	if t == nil {
-		return
-	}
-	t.countOf(o).Hit()
-	if t.onHit != nil {
-		t.onHit(o.GetFault())
-	}
 }
 
 // Remaining returns the outages that can still affect a request.
@@ -146,12 +206,12 @@ func (t *Tally) Remaining(outages List) List {
 	})
 }
 
-// Report returns the hits of some outages.
-func (t *Tally) Report(outages List) *outagev1.Hits {
+// Report returns the hits of the outages that are in force.
+func (t *Tally) Report() *outagev1.Hits {
 	report := &outagev1.Hits{ByKey: map[string]int64{}}
 	if t != nil {
 		report.Since = t.started.UnixNano()
-		for _, o := range outages {
+		for _, o := range t.inForce() {
 			report.ByKey[Key(o)] = t.countOf(o).Hits()
 		}
 	}

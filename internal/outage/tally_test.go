@@ -1,7 +1,7 @@
 package outage
 
 import (
-	"maps"
+	"os"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -10,6 +10,10 @@ import (
 
 	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
 )
+
+func tallyOf(dir string, outages ...*outagev1.Outage) *Tally {
+	return NewTally(dir, func() List { return outages })
+}
 
 // However the requests are spread over the processes, first N affects N of them, and the hits add up to N.
 func TestFirstRequestsAreCountedTogether(t *testing.T) {
@@ -23,7 +27,7 @@ func TestFirstRequestsAreCountedTogether(t *testing.T) {
 		var tallies []*Tally
 		var clients sync.WaitGroup
 		for _, requests := range rapid.SliceOfN(rapid.IntRange(0, 8), 1, 4).Draw(t, "requests") {
-			tally := NewTally(dir, nil)
+			tally := tallyOf(dir, outages...)
 			tallies = append(tallies, tally)
 			for range requests {
 				sent++
@@ -39,7 +43,7 @@ func TestFirstRequestsAreCountedTogether(t *testing.T) {
 			if remains := len(tally.Remaining(outages)) > 0; remains != (sent < outages[0].GetFirst()) {
 				t.Errorf("after %d requests, the outage remains = %t", sent, remains)
 			}
-			hits += tally.Report(outages).GetByKey()[Key(outages[0])]
+			hits += tally.Report().GetByKey()[Key(outages[0])]
 		}
 		if want := min(sent, outages[0].GetFirst()); affected.Load() != want || hits != want {
 			t.Errorf("%d of %d requests were affected, with %d hits, want %d", affected.Load(), sent, hits, want)
@@ -57,7 +61,7 @@ func TestWhoCountsAlone(t *testing.T) {
 		"calls of AWS":      {shared, &outagev1.Outage{Share: 1, First: 1, Status: 503}},
 	} {
 		for range 2 {
-			tally := NewTally(c.dir, nil)
+			tally := tallyOf(c.dir, c.outage)
 			if first, second := (List{c.outage}).Draw(tally), (List{c.outage}).Draw(tally); first.Status != 503 || second.Status != 0 {
 				t.Errorf("%s: a process answered with %d and %d, want 503 and 0", name, first.Status, second.Status)
 			}
@@ -73,8 +77,8 @@ func TestEachKindOfResourceCountsTogether(t *testing.T) {
 		o.First = 1
 		o.Status = 503
 		dir := t.TempDir()
-		first := List{o}.Draw(NewTally(dir, nil))
-		second := List{o}.Draw(NewTally(dir, nil))
+		first := List{o}.Draw(tallyOf(dir, o))
+		second := List{o}.Draw(tallyOf(dir, o))
 		if first.Status != 503 || second.Status != 0 {
 			t.Errorf("%v: two processes answered with %d and %d, want 503 and 0", o, first.Status, second.Status)
 		}
@@ -89,10 +93,9 @@ func TestEachHitHasAnEffect(t *testing.T) {
 		{Fault: "slow first 1", DelayNanos: 1, First: 1},
 		{Fault: "down first 1", First: 1},
 	}
-	hits := map[string]int{}
-	tally := NewTally("", func(fault string) { hits[fault]++ })
+	tally := tallyOf("", outages...)
 	for i, want := range []Effect{
-		{Status: 503, Delay: 1},
+		{Status: 503, Delay: 1, DelayedBy: "slow first 1"},
 		{Status: 429},
 		{Dropped: true},
 		{},
@@ -103,10 +106,42 @@ func TestEachHitHasAnEffect(t *testing.T) {
 			t.Errorf("request %d: got %+v, want %+v", i+1, got, want)
 		}
 	}
-	if want := map[string]int{"503 first 1": 1, "429 first 1": 1, "slow first 1": 1, "down first 1": 1}; !maps.Equal(hits, want) {
-		t.Errorf("got the hits %v, want %v", hits, want)
+	for _, o := range outages {
+		if hits := tally.Find(o.GetFault(), 0).Hits(); hits != 1 {
+			t.Errorf("%s has %d hits, want 1", o.GetFault(), hits)
+		}
 	}
 	if remaining := tally.Remaining(outages); len(remaining) > 0 {
 		t.Errorf("%v remain", remaining)
+	}
+}
+
+// The first process that learns of an outage's end removes its file. A process that is behind must not begin again.
+func TestEndedOutageLeavesNothing(t *testing.T) {
+	dir := t.TempDir()
+	outages := List{{Fault: "f", Api: AllAPIs, Status: 503, First: 1}}
+	inForce := outages
+	ahead := NewTally(dir, func() List { return inForce })
+	behind := tallyOf(dir, outages...)
+	behind.Update()
+	if effect := outages.Draw(ahead); effect.Status != 503 {
+		t.Fatalf("the first request met %+v", effect)
+	}
+	inForce = nil
+	ahead.Update()
+	for name, tally := range map[string]*Tally{"ahead": ahead, "behind": behind} {
+		if effect := outages.Draw(tally); effect.Status != 0 {
+			t.Errorf("a late request to the process that is %s met %+v", name, effect)
+		}
+	}
+	if files, err := os.ReadDir(ahead.dir); err != nil || len(files)+len(ahead.counts) > 0 {
+		t.Errorf("the files %v and the counts %v remain (%v)", files, ahead.counts, err)
+	}
+}
+
+func TestOutageThatIsAddedAgainHasItsOwnCount(t *testing.T) {
+	tally := tallyOf("", &outagev1.Outage{Fault: "f", BeganAt: 2})
+	if tally.Find("f", 1) != nil || tally.Find("g", 2) != nil || tally.Find("f", 2) == nil {
+		t.Error("Find does not tell the outage in force from others")
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"strconv"
 	"time"
 
 	"github.com/posternhq/postern/internal/fault"
@@ -18,24 +19,36 @@ type Held struct {
 	Left time.Duration
 	// Renewed means that a command renews the fault as long as it runs.
 	Renewed bool
-	// Hits is the number of operations that the fault has affected. It lacks the last hits in a process that
-	// was killed or does not respond.
+	// Hits is the number of operations that the fault has affected.
 	Hits int64
+	// HitsIncomplete is true if a process that applies the fault has exited since the fault began, or does not respond.
+	HitsIncomplete bool
 	// IsUncounted is true if nothing has counted the hits.
 	IsUncounted bool
+	// EndedBy is set if the fault has ended before its holder ended it, and continues the phrase "It was". Only that holder
+	// sees such a fault.
+	EndedBy string
 }
 
+// Removed is the EndedBy of a fault whose record is gone.
+const Removed = "ended by a reset, a deletion or another command"
+
+// ReplacedBy returns the EndedBy of a fault that the fault with this text has replaced.
+func ReplacedBy(text string) string { return "replaced by " + strconv.Quote(text) }
+
 type heldJSON struct {
-	ID      string      `json:"id"`
-	Fault   fault.Fault `json:"fault"`
-	LeftMS  int64       `json:"left_ms,omitempty"`
-	Renewed bool        `json:"renewed,omitempty"`
-	Hits    *int64      `json:"hits,omitempty"`
+	ID             string      `json:"id"`
+	Fault          fault.Fault `json:"fault"`
+	LeftMS         int64       `json:"left_ms,omitempty"`
+	Renewed        bool        `json:"renewed,omitempty"`
+	Hits           *int64      `json:"hits,omitempty"`
+	HitsIncomplete bool        `json:"hits_incomplete,omitempty"`
+	EndedBy        string      `json:"ended_by,omitempty"`
 }
 
 // MarshalJSON implements json.Marshaler.
 func (h Held) MarshalJSON() ([]byte, error) {
-	return json.Marshal(heldJSON{h.ID, h.Fault, h.Left.Milliseconds(), h.Renewed, h.KnownHits()})
+	return json.Marshal(heldJSON{h.ID, h.Fault, h.Left.Milliseconds(), h.Renewed, h.KnownHits(), h.HitsIncomplete, h.EndedBy})
 }
 
 // KnownHits returns nil in place of a zero that does not prove that the fault has missed.
@@ -50,7 +63,14 @@ func (h Held) KnownHits() *int64 {
 func (h *Held) UnmarshalJSON(text []byte) error {
 	var v heldJSON
 	err := json.Unmarshal(text, &v)
-	*h = Held{ID: v.ID, Fault: v.Fault, Left: time.Duration(v.LeftMS) * time.Millisecond, Renewed: v.Renewed}
+	*h = Held{
+		ID:             v.ID,
+		Fault:          v.Fault,
+		Left:           time.Duration(v.LeftMS) * time.Millisecond,
+		Renewed:        v.Renewed,
+		HitsIncomplete: v.HitsIncomplete,
+		EndedBy:        v.EndedBy,
+	}
 	if v.Hits != nil {
 		h.Hits = *v.Hits
 	}
@@ -71,6 +91,10 @@ type Wanted struct {
 // Unwanted is a request to end faults. Without IDs, it ends all faults.
 type Unwanted struct {
 	IDs []string `json:"ids,omitempty"`
+	// IsHolder is true if the caller has been renewing the faults. Others that hold the very same faults then keep them.
+	IsHolder bool `json:"holder,omitempty"`
+	// IsReset is true if the cluster has been reset. Unknown IDs are then ignored.
+	IsReset bool `json:"reset,omitempty"`
 	// ConfirmTimeoutMS is as in Wanted.
 	ConfirmTimeoutMS int64 `json:"patience_ms,omitempty"`
 }
@@ -78,6 +102,8 @@ type Unwanted struct {
 // Added is the response to adding a fault.
 type Added struct {
 	Fault Held `json:"fault"`
+	// Replaced is the text of the fault that this one has ended, or "".
+	Replaced string `json:"replaced,omitempty"`
 	// Silent maps each process that has not confirmed the fault to the reason.
 	Silent map[string]string `json:"silent,omitempty"`
 }
@@ -117,8 +143,23 @@ func (c Client) AddFault(ctx context.Context, wanted Wanted) (Added, error) {
 }
 
 // RenewFault makes a fault last for the given time from now.
-func (c Client) RenewFault(ctx context.Context, id string, lease time.Duration) error {
-	return c.Call(ctx, http.MethodPut, "/faults/"+id, Wanted{ForMS: lease.Milliseconds()}, nil)
+func (c Client) RenewFault(ctx context.Context, id string, lease time.Duration) (Held, error) {
+	return call[Held](ctx, c, http.MethodPut, "/faults/"+id, Wanted{ForMS: lease.Milliseconds()})
+}
+
+// EndFaultsOnRequests ends the faults that a reset of the cluster ends.
+func (c Client) EndFaultsOnRequests(ctx context.Context) error {
+	active, err := c.ListFaults(ctx)
+	unwanted := Unwanted{IsReset: true}
+	for _, held := range active {
+		if held.Fault.Recorded() || held.Fault.Kind == fault.Backend {
+			unwanted.IDs = append(unwanted.IDs, held.ID)
+		}
+	}
+	if len(unwanted.IDs) > 0 {
+		_, err = c.ClearFaults(ctx, unwanted)
+	}
+	return err
 }
 
 // ClearFaults ends faults.

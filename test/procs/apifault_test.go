@@ -5,11 +5,13 @@ import (
 	"errors"
 	"net/http"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/posternhq/postern/deploy/processes"
+	"github.com/posternhq/postern/deploy/setup"
 	"github.com/posternhq/postern/test/clusters"
 	"github.com/posternhq/postern/test/optional"
 	"github.com/posternhq/postern/test/tenant"
@@ -108,8 +110,26 @@ func TestAPIFaultWithAuthentication(t *testing.T) {
 	expect(second, 0, "", "wait", "--latest", "--timeout", "50s")
 	expectStatus("503")
 	expectStatus("200")
-	// A node that has restarted might have forgotten hits.
-	want := listedFault{Fault: fault, Hits: 2, HitsIncomplete: true}
-	expectOnlyFault(t, expect(tester, 0, fault, "fault", "list", "-o", "json").Stdout, want)
+	// Nodes do not apply the fault, so they have forgotten no hits.
+	expectOnlyFault(t, expect(tester, 0, fault, "fault", "list", "-o", "json").Stdout, listedFault{Fault: fault, Hits: 2})
 	expect(tester, 0, fault, "fault", "clear")
+}
+
+// A command whose fault is replaced says so, and leaves the other fault alone.
+func TestReplacedFaultOfAProgram(t *testing.T) {
+	var dev setup.Addresses
+	clusters.Serve(t, exec.Command(binary, "dev", "--ports", "auto", "--nodes", "1"), &dev)
+	for _, api := range []string{dev.API, up(t, t.TempDir(), "--nodes", "1", "--edges", "1").addresses.API} {
+		flag := "--api=http://" + api
+		const first, second = "api all status 503", "api all slow 10ms"
+		r, err := clusters.Run(within(t, patience), binary, "fault", "add", flag, first, "--", binary, "fault", "add", flag, "--for=10m", second)
+		for _, want := range []string{`has replaced "` + first, first + `: it was replaced by "` + second} {
+			if err != nil || r.Exit != 0 || !strings.Contains(r.Stderr, want) {
+				t.Errorf("got %+v and %v, want %q", r, err, want)
+			}
+		}
+		r, err = clusters.Run(within(t, patience), binary, "fault", "list", flag, "-o", "json")
+		mustAll(t, err)
+		expectOnlyFault(t, r.Stdout, listedFault{Fault: second})
+	}
 }

@@ -26,19 +26,34 @@ func runFixture(t *testing.T, command, language, name string) string {
 	return script(t, dir, command)
 }
 
-func TestPytestFixture(t *testing.T) {
+// pytest returns the command that runs pytest.
+func pytest(t *testing.T) string {
+	t.Helper()
 	// Debian installs pytest only for its own Python, which may not be the first on the PATH.
 	for _, python := range []string{"python3", "/usr/bin/python3"} {
-		if exec.CommandContext(t.Context(), python, "-c", "import pytest, urllib3").Run() != nil {
-			continue
+		if exec.CommandContext(t.Context(), python, "-c", "import pytest, urllib3").Run() == nil {
+			return python + " -m pytest -q"
 		}
-		printed := runFixture(t, python+" -m pytest -q", "python", "test_shop.py")
-		if !strings.Contains(printed, "1 passed") {
-			t.Errorf("the page's test did not run:\n%s", printed)
-		}
-		return
 	}
 	optional.Missing(t, "pytest or urllib3 is not installed")
+	return ""
+}
+
+// The guide's test passes, and passes again on its cluster after a reset. It then fails if its client calls nothing.
+func TestPytestFixture(t *testing.T) {
+	const again = `
+def test_after_resets(cluster, monkeypatch):
+    for _ in range(2):
+        test_retries(cluster)
+        assert urllib3.PoolManager().request("POST", f"http://{cluster['api']}/_postern/reset").status == 200
+    monkeypatch.setattr(urllib3.ProxyManager, "request", lambda *arguments: urllib3.HTTPResponse(status=200))
+    with pytest.raises(AssertionError, match="0 == 2"):
+        test_retries(cluster)
+`
+	printed := runFixture(t, "cat >>test_shop.py <<'END'"+again+"END\n"+pytest(t), "python", "test_shop.py")
+	if !strings.Contains(printed, "2 passed") {
+		t.Errorf("the page's test did not run:\n%s", printed)
+	}
 }
 
 func TestNodeFixture(t *testing.T) {

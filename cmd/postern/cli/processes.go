@@ -58,7 +58,7 @@ func PrintFaults(g *Globals, faults []supervision.Held) {
 		} else if f.Left > 0 {
 			left = f.Left.Round(time.Second).String()
 		}
-		rows = append(rows, []string{f.Fault.String(), f.ID, left, HitsCell(f.KnownHits(), false)})
+		rows = append(rows, []string{f.Fault.String(), f.ID, left, HitsCell(f.KnownHits(), f.HitsIncomplete)})
 	}
 	Table(g.Stdout, rows)
 }

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
-	"github.com/posternhq/postern/controlplane/faults"
 	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/sched"
@@ -28,7 +27,7 @@ type addCmd struct {
 // Help is shown by `postern fault add --help`.
 func (addCmd) Help() string {
 	return `The fault lasts until you press Ctrl-C, for the time of --for, or while the program after -- runs. The last line then
-counts the fault's hits.
+counts the fault's hits. A resource has one fault at a time, so a second fault replaces the first.
 
 Examples:
   postern fault add api orders status 503 first 2 -- pytest
@@ -149,7 +148,7 @@ func (c *addCmd) Run(ctx context.Context, g *cli.Globals) error {
 		}
 	}
 	supervisor, supervised, err := c.supervisor()
-	var added supervision.Held
+	var result supervision.Added
 	var held lasting
 	switch {
 	case !supervised && (wanted.Recorded() || wanted.Kind == fault.Backend):
@@ -158,7 +157,7 @@ func (c *addCmd) Run(ctx context.Context, g *cli.Globals) error {
 			return err
 		}
 		defer closeConn()
-		if added, held, err = c.record(ctx, g, control, wanted); err != nil {
+		if result, held, err = c.record(ctx, g, control, wanted); err != nil {
 			return err
 		}
 	case !supervised:
@@ -170,9 +169,13 @@ func (c *addCmd) Run(ctx context.Context, g *cli.Globals) error {
 		return err
 	default:
 		c.API = []string{"http://" + supervisor.State.Addresses.API}
-		if added, held, err = c.impose(ctx, g, supervisor, wanted); err != nil {
+		if result, held, err = c.impose(ctx, g, supervisor, wanted); err != nil {
 			return err
 		}
+	}
+	added := result.Fault
+	if result.Replaced != "" {
+		cli.Fprintf(g.Stderr, "note: this fault has replaced %q, because a target has one fault at a time\n", result.Replaced)
 	}
 	if wanted.Kind == fault.Backend && wanted.First > 0 {
 		noteSeparateCounts(g, wanted)
@@ -198,37 +201,40 @@ func (c *addCmd) Run(ctx context.Context, g *cli.Globals) error {
 			return cli.RunProgram(g, command)
 		})
 		if wanted.Kind != fault.Calls {
-			reportHits(g, added.Fault, last)
+			reportHits(g, last)
 		}
 		return err
 	}
 	say(g.Stdout, "until Ctrl-C")
-	_, err = held.during(ctx, func(ctx context.Context) error { <-ctx.Done(); return nil })
+	last, err := held.during(ctx, func(ctx context.Context) error { <-ctx.Done(); return nil })
+	if last.EndedBy != "" {
+		reportHits(g, last)
+	}
 	return err
 }
 
 // lasting is an injected fault that can be kept active while a function runs.
 type lasting interface {
-	// during keeps the fault active while do runs, and then ends it. The result has the fault's hits, if they are known.
-	during(ctx context.Context, do func(context.Context) error) (faults.Active, error)
+	// during keeps the fault active while do runs, and then ends it. The result has no ID if the fault's end is unknown.
+	during(ctx context.Context, do func(context.Context) error) (supervision.Held, error)
 }
 
 // impose asks a supervisor to inject a fault.
 func (c *addCmd) impose(
 	ctx context.Context, g *cli.Globals, client *processes.Client, wanted fault.Fault,
-) (supervision.Held, lasting, error) {
+) (supervision.Added, lasting, error) {
 	request := supervision.Wanted{Fault: wanted}
 	if c.For != nil {
 		request.ForMS = c.For.Milliseconds()
 	}
 	added, err := client.AddFault(ctx, request)
 	if err != nil {
-		return supervision.Held{}, nil, cli.Misused(err)
+		return added, nil, cli.Misused(err)
 	}
 	for _, name := range slices.Sorted(maps.Keys(added.Silent)) {
 		cli.Fprintf(g.Stderr, "%s has not confirmed the fault: %s\n", name, added.Silent[name])
 	}
-	return added.Fault, holder{client, added.Fault}, nil
+	return added, holder{client, added.Fault}, nil
 }
 
 // holder renews the lease of a fault, which the supervisor would otherwise end.
@@ -238,26 +244,29 @@ type holder struct {
 }
 
 // during renews the fault while do runs. The context of do ends when the fault does.
-func (h holder) during(ctx context.Context, do func(context.Context) error) (last faults.Active, err error) {
+func (h holder) during(ctx context.Context, do func(context.Context) error) (last supervision.Held, err error) {
+	last = supervision.Held{Fault: h.fault.Fault}
 	ctx, cancel := context.WithCancelCause(ctx)
+	active, noteEnd := context.WithCancel(ctx)
+	defer noteEnd()
 	renewed := make(chan struct{})
 	go func() {
 		defer close(renewed)
-		for last := time.Now(); ; {
-			if !sched.Sleep(ctx, fault.Renew) {
-				return
-			}
-			err := h.client.RenewFault(ctx, h.fault.ID, fault.Lease)
+		for renewedAt := time.Now(); sched.Sleep(ctx, fault.Renew); {
+			current, err := h.client.RenewFault(ctx, h.fault.ID, fault.Lease)
 			refused, _ := errors.AsType[*processes.ControlError](err)
 			switch {
+			case err == nil && current.EndedBy != "":
+				// The renewals go on, so that the supervisor remembers the hits.
+				noteEnd()
 			case err == nil:
-				last = time.Now()
-			case ctx.Err() == nil && (refused != nil || time.Since(last) > fault.Lease):
+				renewedAt = time.Now()
+			case ctx.Err() == nil && (refused != nil || time.Since(renewedAt) > fault.Lease):
 				cancel(fmt.Errorf("the fault disappeared early: %w", err))
 			}
 		}
 	}()
-	err = do(ctx)
+	err = do(active)
 	early := context.Cause(ctx)
 	cancel(nil)
 	<-renewed
@@ -267,9 +276,9 @@ func (h holder) during(ctx context.Context, do func(context.Context) error) (las
 	// Do not wait longer than the lease, after which an unresponsive process ends the fault itself.
 	ending, stop := context.WithTimeout(context.WithoutCancel(ctx), fault.Lease)
 	defer stop()
-	cleared, clearErr := h.client.ClearFaults(ending, supervision.Unwanted{IDs: []string{h.fault.ID}})
-	for _, f := range cleared.Cleared {
-		last = faults.Active{ID: f.ID, Hits: f.KnownHits(), HitsIncomplete: len(cleared.Silent) > 0}
+	cleared, clearErr := h.client.ClearFaults(ending, supervision.Unwanted{IDs: []string{h.fault.ID}, IsHolder: true})
+	if len(cleared.Cleared) > 0 {
+		last = cleared.Cleared[0]
 	}
 	return last, errors.Join(err, clearErr)
 }

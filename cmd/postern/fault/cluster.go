@@ -13,8 +13,8 @@ import (
 )
 
 // cluster contains the flags that select the cluster for a fault command. A cluster that `postern cluster
-// up` started has a supervisor process and supports all faults. Any other cluster supports only DNS and
-// endpoint faults, which its control plane stores.
+// up` started has a supervisor process and supports all faults. Any other cluster supports the faults that
+// its control plane stores, and `postern dev` also supports backend faults.
 type cluster struct {
 	cli.Processes
 	CAFile string `name:"api-ca" env:"POSTERN_API_CA,AWS_CA_BUNDLE" help:"CA certificate for an https URL: ca.pem in a node's data directory. By default the system's CAs are trusted." placeholder:"FILE"`

@@ -4,33 +4,46 @@ import (
 	"fmt"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
-	"github.com/posternhq/postern/controlplane/faults"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/supervision"
 )
 
 // reportHits says what a fault has affected while the user's program ran. Standard output belongs to that program.
-func reportHits(g *cli.Globals, f fault.Fault, ended faults.Active) {
+func reportHits(g *cli.Globals, ended supervision.Held) {
 	if g.Output == "json" {
-		cli.JSON(g.Stderr, map[string]any{"fault": f, "hits": ended.Hits, "incomplete": ended.HitsIncomplete})
+		report := map[string]any{"fault": ended.Fault, "hits": nil, "incomplete": ended.HitsIncomplete}
+		if ended.ID != "" {
+			report["hits"] = ended.KnownHits()
+		}
+		if ended.EndedBy != "" {
+			report["ended_by"] = ended.EndedBy
+		}
+		cli.JSON(g.Stderr, report)
 		return
 	}
-	cli.Fprintf(g.Stderr, "%s: %s\n", f, describeHits(f, ended))
+	text := describeHits(ended)
+	if ended.EndedBy != "" {
+		text = "it was " + ended.EndedBy + " meanwhile; " + text
+	}
+	cli.Fprintf(g.Stderr, "%s: %s\n", ended.Fault, text)
 }
 
-func describeHits(f fault.Fault, ended faults.Active) string {
+func describeHits(ended supervision.Held) string {
 	switch {
-	case !f.CountsHits():
+	case !ended.Fault.CountsHits():
 		return "its hits are not counted, because it drops whole connections"
+	case ended.ID == "" && ended.EndedBy != "":
+		return "its hits are unknown"
 	case ended.ID == "":
-		return "its hits are unknown, because it was cleared or replaced meanwhile, or the cluster does not respond"
-	case ended.Hits == nil:
+		return "its hits are unknown, because it was cleared meanwhile, or the cluster does not respond"
+	case ended.IsUncounted:
 		return "this cluster has not counted its hits"
 	case ended.HitsIncomplete:
-		return fmt.Sprintf("at least %s; a process has restarted or does not respond", cli.Counted(int(*ended.Hits), "hit"))
-	case *ended.Hits == 0:
-		return "no hits: " + f.WhyNoHits()
+		return fmt.Sprintf("at least %s; a process has restarted or does not respond", cli.Counted(int(ended.Hits), "hit"))
+	case ended.Hits == 0 && ended.EndedBy == "":
+		return "no hits: " + ended.Fault.WhyNoHits()
 	}
-	return cli.Counted(int(*ended.Hits), "hit")
+	return cli.Counted(int(ended.Hits), "hit")
 }
 
 func noteSeparateCounts(g *cli.Globals, f fault.Fault) {

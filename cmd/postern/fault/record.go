@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,39 +22,40 @@ import (
 // record is an active fault that a node has accepted. Clusters without a supervisor process support only such faults.
 type record struct {
 	client adminv1.AdminClient
+	fault  fault.Fault
 	added  faults.Active
 }
 
 // record injects a fault through a node. The fault lasts for --for, or else until it is cleared.
 func (c *addCmd) record(
 	ctx context.Context, g *cli.Globals, client adminv1.AdminClient, wanted fault.Fault,
-) (supervision.Held, lasting, error) {
+) (supervision.Added, lasting, error) {
 	held := supervision.Held{Fault: wanted, Renewed: c.For == nil}
 	if c.For != nil {
 		held.Left = *c.For
 	}
 	added, err := faults.Cluster{Admin: client}.Add(ctx, wanted, held.Left)
 	if err != nil {
-		return held, nil, err
+		return supervision.Added{}, nil, err
 	}
 	if added.CountsSeparately {
 		noteSeparateCounts(g, wanted)
 	}
 	held.ID = added.Fault.ID
-	return held, record{client, added.Fault}, nil
+	return supervision.Added{Fault: held, Replaced: added.Replaced}, record{client, wanted, added.Fault}, nil
 }
 
 // endPatience is the timeout for clearing stored faults in the control plane before a command exits.
 const endPatience = 10 * time.Second
 
-func (r record) during(ctx context.Context, do func(context.Context) error) (last faults.Active, err error) {
+func (r record) during(ctx context.Context, do func(context.Context) error) (last supervision.Held, err error) {
 	err = do(ctx)
 	ending, stop := context.WithTimeout(context.WithoutCancel(ctx), endPatience)
 	defer stop()
-	// After an error, the hits are unknown.
-	active, _ := faults.Cluster{Admin: r.client, CountsHits: true}.List(ending)
-	if i := slices.IndexFunc(active, func(a faults.Active) bool { return a.ID == r.added.ID && a.Fault == r.added.Fault }); i >= 0 {
-		last = active[i]
+	last = r.readEnd(ending)
+	if last.EndedBy != "" {
+		// The ID now belongs to another fault, or to none.
+		return last, err
 	}
 	ending, stop = context.WithTimeout(context.WithoutCancel(ctx), endPatience)
 	defer stop()
@@ -63,6 +65,26 @@ func (r record) during(ctx context.Context, do func(context.Context) error) (las
 		err = errors.Join(err, fmt.Errorf("the fault is still in force; `postern fault clear %s` clears it: %w", r.added.ID, ended))
 	}
 	return last, err
+}
+
+// readEnd returns the fault's hits, or what has ended the fault.
+func (r record) readEnd(ctx context.Context) supervision.Held {
+	last := supervision.Held{Fault: r.fault}
+	active, err := faults.Cluster{Admin: r.client, CountsHits: true}.List(ctx)
+	i := slices.IndexFunc(active, func(a faults.Active) bool { return a.ID == r.added.ID })
+	switch {
+	case err != nil:
+	case i < 0:
+		last.EndedBy = supervision.Removed
+	case active[i].Fault != r.added.Fault || active[i].SetAt != r.added.SetAt:
+		last.EndedBy = supervision.ReplacedBy(active[i].Fault)
+	default:
+		last.ID = r.added.ID
+		last.Hits = *cmp.Or(active[i].Hits, new(int64))
+		last.HitsIncomplete = active[i].HitsIncomplete
+		last.IsUncounted = active[i].Hits == nil
+	}
+	return last
 }
 
 // records lists the faults that are stored in the control plane. It is used for clusters without a

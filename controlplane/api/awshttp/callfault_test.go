@@ -28,7 +28,8 @@ func gatewayUnder(t *testing.T, text string, cfg Config) *Gateway {
 	store := state.New()
 	store.Apply(1, []*statev1.Txn{{Puts: []*statev1.Record{stored}}})
 	cfg.Conn = &services{}
-	cfg.CallFaults = &callfault.Injector{View: store.View, Tally: outage.NewTally("", nil)}
+	tally := outage.NewTally("", func() outage.List { return outage.List{f.Outage()} })
+	cfg.CallFaults = &callfault.Injector{View: store.View, Tally: tally}
 	g, err := New(cfg)
 	if err != nil {
 		t.Fatal(err)

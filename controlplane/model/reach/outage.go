@@ -54,8 +54,13 @@ func StrandedFunctions(v *state.View) outage.List {
 		cfg := r.GetFunction().GetConfiguration()
 		vpc := cfg.GetVpcConfig()
 		if len(vpc.GetSubnetIds()) > 0 && len(RemainingSubnets(v, vpc)) == 0 {
-			fault := LostSubnets(v, vpc)[vpc.GetSubnetIds()[0]].GetFault()
-			stranded = append(stranded, &outagev1.Outage{Fault: fault, Function: cfg.GetFunctionArn(), Share: 1})
+			cause := LostSubnets(v, vpc)[vpc.GetSubnetIds()[0]]
+			stranded = append(stranded, &outagev1.Outage{
+				Fault:    cause.GetFault(),
+				BeganAt:  cause.GetBeganAt(),
+				Function: cfg.GetFunctionArn(),
+				Share:    1,
+			})
 		}
 	}
 	return stranded

@@ -33,6 +33,7 @@ import (
 	"github.com/posternhq/postern/internal/liveness"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/sched"
+	"github.com/posternhq/postern/internal/supervision"
 	"github.com/posternhq/postern/internal/vpc/flow"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -96,6 +97,8 @@ type Config struct {
 	CallFaults *callfault.Injector
 	// LocalFaults is nil unless the whole cluster runs in this process.
 	LocalFaults *fault.Local
+	// Supervisor is nil unless `postern cluster up` has started the cluster.
+	Supervisor supervision.Caller
 	// AllowReset permits the Reset operation, which deletes all resources. It is set only with --auth=none.
 	AllowReset bool
 	// LoadExisting implements the operation of that name. It is set only with --auth=none.
@@ -433,6 +436,8 @@ func (a *server) RemovePeer(ctx context.Context, req *adminv1.RemovePeerRequest)
 	if req.GetId() == "" {
 		return nil, apierr.BadRequest("The id of the node is required")
 	}
+	// Write first, because a leader that removes itself cannot write afterwards.
+	a.noteRemovedNode(ctx)
 	if err := a.cfg.Membership.RemovePeer(ctx, req.GetId(), req.GetForce()); err != nil {
 		return nil, err
 	}
@@ -455,7 +460,7 @@ func (a *server) LoadExisting(ctx context.Context, req *adminv1.LoadExistingRequ
 	return a.cfg.LoadExisting(ctx, req)
 }
 
-// Reset deletes all of the cluster's resources. Version numbers keep increasing, and the settings remain.
+// Reset deletes all of the cluster's resources, and ends the faults on requests. Version numbers keep increasing, and the settings remain.
 // Registered edges and DNS servers (places) also remain, because their processes keep running after a
 // reset.
 func (a *server) Reset(ctx context.Context, _ *adminv1.ResetRequest) (*adminv1.ResetResponse, error) {
@@ -467,8 +472,12 @@ func (a *server) Reset(ctx context.Context, _ *adminv1.ResetRequest) (*adminv1.R
 		dnschange.Reset(v, txn)
 		return txn, nil
 	})
-	if err == nil {
-		a.cfg.LocalFaults.Clear(func(string) bool { return true })
+	if err != nil {
+		return nil, err
+	}
+	a.cfg.LocalFaults.Clear(func(string) bool { return true })
+	if a.cfg.Supervisor != nil {
+		err = supervision.Client{Caller: a.cfg.Supervisor}.EndFaultsOnRequests(ctx)
 	}
 	return &adminv1.ResetResponse{Index: index}, err
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/lookup"
-	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/dnschange"
 	"github.com/posternhq/postern/controlplane/state"
@@ -44,7 +43,8 @@ func (a *server) SetDnsFault(ctx context.Context, req *adminv1.SetDnsFaultReques
 		return nil, apierr.BadRequest("Invalid fault: %v", err)
 	}
 	f.Id = propagation.FaultID(f)
-	a.cfg.LocalFaults.BeginRecorded(f.GetId())
+	a.cfg.LocalFaults.BeginRecorded(faultAnswer(f))
+	var replaced *adminv1.DnsFault
 	index, err := a.commit(ctx, func(v *state.View) (*statev1.Txn, error) {
 		now := dnschange.Now(a.cfg.Config, v)
 		f.SetAt, f.EndsAt = now.UnixNano(), 0
@@ -52,6 +52,10 @@ func (a *server) SetDnsFault(ctx context.Context, req *adminv1.SetDnsFaultReques
 			f.EndsAt = now.Add(time.Duration(req.GetDurationMs()) * time.Millisecond).UnixNano()
 		}
 		key := faultKey(f.GetId())
+		replaced = nil
+		if earlier := v.Get(key).GetDnsFault(); earlier != nil && propagation.IsFaultActive(earlier, now.UnixNano()) {
+			replaced = faultAnswer(earlier)
+		}
 		txn := &statev1.Txn{
 			Guards: []*statev1.Guard{{Key: key.Proto(), ModifyIndex: v.Get(key).GetModifyIndex()}},
 			Puts:   []*statev1.Record{state.NewRecord(key, f)},
@@ -74,7 +78,7 @@ func (a *server) SetDnsFault(ctx context.Context, req *adminv1.SetDnsFaultReques
 	if err == nil {
 		a.followed(ctx, index)
 	}
-	return &adminv1.SetDnsFaultResponse{Fault: faultAnswer(f), Index: index}, err
+	return &adminv1.SetDnsFaultResponse{Fault: faultAnswer(f), Index: index, Replaced: replaced}, err
 }
 
 // ListDnsFaults lists the DNS faults and the outages that are currently active.
@@ -89,7 +93,7 @@ func (a *server) ListDnsFaults(ctx context.Context, req *adminv1.ListDnsFaultsRe
 	}
 	switch {
 	case req.GetWithHits() && req.GetLocal():
-		response.NodeHits = a.cfg.Tally.Report(reach.Outages(v))
+		response.NodeHits = a.cfg.Tally.Report()
 	case req.GetWithHits():
 		a.addHits(ctx, v, response.GetFaults())
 	}

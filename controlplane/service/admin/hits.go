@@ -6,9 +6,12 @@ import (
 	"strings"
 	"sync"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/ask"
 	"github.com/posternhq/postern/controlplane/model/reach"
+	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/outage"
@@ -36,17 +39,10 @@ func (s *hitSurvey) add(process string, report *outagev1.Hits) {
 	s.reports = append(s.reports, report)
 }
 
-// surveyHits asks all nodes and edges. Every release answers these questions, so an old process differs from a silent one.
-func (a *server) surveyHits(ctx context.Context, v *state.View) hitSurvey {
-	var nodes []*adminv1.ListDnsFaultsResponse
-	var asking sync.WaitGroup
-	asking.Go(func() {
-		nodes = a.listFaultsAtOtherNodes(ctx, &adminv1.ListDnsFaultsRequest{WithHits: true, Local: true})
-	})
-	s := a.surveyEdges(ctx, v)
-	asking.Wait()
-	s.add("", a.cfg.Tally.Report(reach.Outages(v)))
-	for _, node := range nodes {
+// surveyNodes asks all nodes. Every release answers the questions of the surveys, so an old process differs from a silent one.
+func (a *server) surveyNodes(ctx context.Context) (s hitSurvey) {
+	s.add("", a.cfg.Tally.Report())
+	for _, node := range a.listFaultsAtOtherNodes(ctx, &adminv1.ListDnsFaultsRequest{WithHits: true, Local: true}) {
 		if node == nil {
 			s.isIncomplete = true
 			continue
@@ -83,34 +79,84 @@ func surveyOfEdges(v *state.View, asked *ask.Asked) (s hitSurvey) {
 	return s
 }
 
+// addTo adds the hits of a stored outage to its description. hasLostProcess is true if the survey lacks a removed process.
+func (s hitSurvey) addTo(f *adminv1.DnsFault, stored *outagev1.StoredOutage, hasLostProcess bool) {
+	hits := f.GetHits()
+	f.HitsIncomplete = f.GetHitsIncomplete() || hasLostProcess || s.isIncomplete || len(s.outdated) > 0
+	for _, report := range s.reports {
+		hits += report.GetByKey()[outage.Key(stored.GetOutage())]
+		f.HitsIncomplete = f.GetHitsIncomplete() || report.GetSince() > stored.GetBeganAt()
+	}
+	f.Hits = &hits
+}
+
 // addHits completes the listed faults whose hits this cluster counts.
 func (a *server) addHits(ctx context.Context, v *state.View, faults []*adminv1.DnsFault) {
-	survey := sync.OnceValue(func() hitSurvey { return a.surveyHits(ctx, v) })
+	edges := sync.OnceValue(func() hitSurvey { return a.surveyEdges(ctx, v) })
+	nodes := sync.OnceValue(func() hitSurvey { return a.surveyNodes(ctx) })
 	for _, f := range faults {
+		parsed, _ := fault.Recorded(f)
 		if f.GetOutage() == "" {
-			f.Hits = a.cfg.LocalFaults.RecordedHits(f.GetId())
+			f.Hits = a.cfg.LocalFaults.RecordedHits(parsed)
 			continue
 		}
 		stored := v.Get(state.Key{Type: statev1.Type_TYPE_OUTAGE, ID: f.GetId()}).GetOutage()
-		if parsed, _ := fault.Recorded(f); stored == nil || !parsed.CountsHits() {
+		if stored == nil || !parsed.CountsHits() {
 			continue
 		}
-		var hits int64
-		f.HitsIncomplete = survey().isIncomplete || len(survey().outdated) > 0
-		for _, report := range survey().reports {
-			hits += report.GetByKey()[outage.Key(stored.GetOutage())]
-			f.HitsIncomplete = f.GetHitsIncomplete() || report.GetSince() > stored.GetBeganAt()
+		if parsed.IsCountedBy(fault.Edge) {
+			edges().addTo(f, stored, stored.GetHasLostEdge())
 		}
-		f.Hits = &hits
+		if parsed.IsCountedBy(fault.Node) {
+			nodes().addTo(f, stored, stored.GetHasLostNode())
+		}
 	}
 }
+
+// noteLostHits records in txn that a process is removed, so that no later survey takes its hits for complete.
+func noteLostHits(v *state.View, txn *statev1.Txn, role fault.Role) {
+	for r := range v.All(statev1.Type_TYPE_OUTAGE) {
+		stored := proto.CloneOf(r.GetOutage())
+		stored.HasLostEdge = stored.GetHasLostEdge() || role == fault.Edge
+		stored.HasLostNode = stored.GetHasLostNode() || role == fault.Node
+		if !proto.Equal(stored, r.GetOutage()) {
+			txn.Guards = append(txn.Guards, service.GuardUnchanged(r))
+			txn.Puts = append(txn.Puts, state.NewRecord(state.KeyOf(r.GetKey()), stored))
+		}
+	}
+}
+
+// noteRemovedNode is like noteLostHits, for the removal of a node, which is no transaction.
+func (a *server) noteRemovedNode(ctx context.Context) {
+	if len(reach.Outages(a.cfg.Cluster.StaleView())) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, outageTimeout)
+	defer cancel()
+	// A cluster that cannot write must still be able to remove a node.
+	_, _ = service.Commit(ctx, a.cfg.Config, func(v *state.View) (*statev1.Txn, error) {
+		txn := &statev1.Txn{}
+		noteLostHits(v, txn, fault.Node)
+		if len(txn.GetPuts()) == 0 {
+			return nil, nil
+		}
+		return txn, nil
+	})
+}
+
+func isEdge(r *statev1.Record) bool { return r.GetPlace().GetKind() == "edge" }
 
 // checkProcessesApply returns an error if a node or an edge would ignore a fault, because its release is too old.
 func (a *server) checkProcessesApply(ctx context.Context, f fault.Fault) error {
 	if !f.NeedsTally() {
 		return nil
 	}
-	outdated := a.surveyHits(ctx, a.cfg.Cluster.StaleView()).outdated
+	var nodes hitSurvey
+	var asking sync.WaitGroup
+	asking.Go(func() { nodes = a.surveyNodes(ctx) })
+	edges := a.surveyEdges(ctx, a.cfg.Cluster.StaleView())
+	asking.Wait()
+	outdated := slices.Concat(edges.outdated, nodes.outdated)
 	if len(outdated) == 0 {
 		return nil
 	}

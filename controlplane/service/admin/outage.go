@@ -36,32 +36,37 @@ func (a *server) setOutage(ctx context.Context, req *adminv1.SetDnsFaultRequest)
 		return nil, err
 	}
 	key := state.Key{Type: statev1.Type_TYPE_OUTAGE, ID: f.OutageID()}
-	var record *statev1.Record
+	var record, earlier *statev1.Record
 	index, err := a.commit(ctx, func(v *state.View) (*statev1.Txn, error) {
 		stored := &outagev1.StoredOutage{Outage: f.Outage(), BeganAt: a.cfg.Now().UnixNano()}
 		stored.Outage.BeganAt = stored.GetBeganAt()
 		if err := resolveOutageTarget(a.scope(v, service.CallerOf(ctx)), f, stored.GetOutage()); err != nil {
 			return nil, err
 		}
-		if v.Get(key) == nil && len(outagesInForce(v, a.cfg.Now())) >= maxOutages {
+		earlier = v.Get(key)
+		if earlier == nil && len(outagesInForce(v, a.cfg.Now())) >= maxOutages {
 			return nil, apierr.Limit("the limit of %d active outages has been reached", maxOutages)
 		}
 		if ms := req.GetDurationMs(); ms > 0 {
 			stored.EndsAt = a.cfg.Now().Add(time.Duration(ms) * time.Millisecond).UnixNano()
 		}
 		record = state.NewRecord(key, stored)
-		guard := &statev1.Guard{Key: key.Proto(), ModifyIndex: v.Get(key).GetModifyIndex()}
+		guard := &statev1.Guard{Key: key.Proto(), ModifyIndex: earlier.GetModifyIndex()}
 		return &statev1.Txn{Guards: []*statev1.Guard{guard}, Puts: []*statev1.Record{record}}, nil
 	})
 	if err != nil {
 		return nil, err
 	}
 	a.awaitOutages(ctx, index, describeOutage(record, a.cfg.Now()))
-	return &adminv1.SetDnsFaultResponse{
+	response := &adminv1.SetDnsFaultResponse{
 		Fault:            describeOutage(record, a.cfg.Now()),
 		Index:            index,
 		CountsSeparately: f.First > 0 && f.Kind != fault.Calls && !a.cfg.Tally.IsShared(),
-	}, nil
+	}
+	if earlier != nil {
+		response.Replaced = describeOutage(earlier, a.cfg.Now())
+	}
+	return response, nil
 }
 
 // outageTimeout limits how long a change of the outages waits for edges. An edge that is down must not prevent faults.
@@ -98,7 +103,8 @@ func outagesInForce(v *state.View, now time.Time) []*adminv1.DnsFault {
 }
 
 func describeOutage(r *statev1.Record, now time.Time) *adminv1.DnsFault {
-	described := &adminv1.DnsFault{Id: r.GetKey().GetId(), Outage: r.GetOutage().GetOutage().GetFault()}
+	o := r.GetOutage().GetOutage()
+	described := &adminv1.DnsFault{Id: r.GetKey().GetId(), Outage: o.GetFault(), SetAtUnixNano: o.GetBeganAt()}
 	if ends := r.GetOutage().GetEndsAt(); ends != 0 {
 		described.OutageLeftMs = max(time.Unix(0, ends).Sub(now).Milliseconds(), 1)
 	}

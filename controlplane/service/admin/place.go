@@ -12,6 +12,7 @@ import (
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/pki"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -132,6 +133,9 @@ func (a *server) RemovePlace(ctx context.Context, req *adminv1.RemovePlaceReques
 		}
 		if len(txn.Deletes) == 0 {
 			return nil, apierr.NotFound("place %q does not exist", req.GetId())
+		}
+		if slices.ContainsFunc(placesOf(v, req.GetId()), isEdge) {
+			noteLostHits(v, txn, fault.Edge)
 		}
 		return txn, nil
 	})

@@ -2,11 +2,13 @@ package admin
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/fault"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -92,6 +94,9 @@ func ExpirePlaces(ctx context.Context, cfg service.Config, expired func(*state.V
 			if !state.IsRetired(r.GetPlace()) {
 				retire(txn, r.GetPlace())
 			}
+		}
+		if slices.ContainsFunc(records, isEdge) {
+			noteLostHits(v, txn, fault.Edge)
 		}
 		return txn, nil
 	})

@@ -348,6 +348,12 @@ func (s *server) DeleteRestApi(ctx context.Context, req *apigatewayv1.DeleteRest
 		for _, r := range a.belongings() {
 			txn.Deletes = append(txn.Deletes, r.Key)
 		}
+		for r := range a.view.All(statev1.Type_TYPE_OUTAGE) {
+			if r.GetOutage().GetOutage().GetApi() == a.GetId() {
+				txn.Guards = append(txn.Guards, service.GuardUnchanged(r))
+				txn.Deletes = append(txn.Deletes, r.Key)
+			}
+		}
 		a.closeStages(txn, "")
 		s.rename(txn, a.view, a.RestApi, nil, state.KeyOf(a.record.Key))
 		return service.NewDecision(txn, &apigatewayv1.Empty{}), nil

@@ -2931,8 +2931,8 @@ func (x *ListDnsChangesResponse) GetRejections() []*Rejection {
 	return nil
 }
 
-// DnsFault is a current fault of the name servers. Without a name or zone it
-// applies to all names, without a place to all authorities.
+// DnsFault is a current fault of the name servers, an outage, or a backend fault of a cluster in one process. Without a name or
+// zone, a fault of the name servers applies to all names, and without a place to all authorities.
 type DnsFault struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -2941,10 +2941,10 @@ type DnsFault struct {
 	Zone  string                 `protobuf:"bytes,4,opt,name=zone,proto3" json:"zone,omitempty"`
 	Place string                 `protobuf:"bytes,5,opt,name=place,proto3" json:"place,omitempty"`               // ns1 to ns4
 	LagMs int64                  `protobuf:"varint,6,opt,name=lag_ms,json=lagMs,proto3" json:"lag_ms,omitempty"` // dns-lag
-	// Instants of the DNS clock.
+	// Instants of the DNS clock. For an outage, set_at_unix_nano is the began_at of postern.outage.v1.Outage.
 	SetAtUnixNano  int64 `protobuf:"varint,7,opt,name=set_at_unix_nano,json=setAtUnixNano,proto3" json:"set_at_unix_nano,omitempty"`
 	EndsAtUnixNano int64 `protobuf:"varint,8,opt,name=ends_at_unix_nano,json=endsAtUnixNano,proto3" json:"ends_at_unix_nano,omitempty"` // 0 means when it is cleared
-	// If set, the fault is an outage, and this is its text. An outage has no kind, and ends on the wall clock.
+	// If set, the fault is an outage or a backend fault, and this is its text. It has no kind, and ends on the wall clock.
 	Outage string `protobuf:"bytes,9,opt,name=outage,proto3" json:"outage,omitempty"`
 	// The remaining time of an outage, or 0 if it lasts until it is cleared.
 	OutageLeftMs int64 `protobuf:"varint,10,opt,name=outage_left_ms,json=outageLeftMs,proto3" json:"outage_left_ms,omitempty"`
@@ -3171,8 +3171,10 @@ type SetDnsFaultResponse struct {
 	Index uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
 	// Whether each edge and node counts the outage's first requests by itself.
 	CountsSeparately bool `protobuf:"varint,3,opt,name=counts_separately,json=countsSeparately,proto3" json:"counts_separately,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The earlier fault of the same target, which has now ended.
+	Replaced      *DnsFault `protobuf:"bytes,4,opt,name=replaced,proto3" json:"replaced,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SetDnsFaultResponse) Reset() {
@@ -3224,6 +3226,13 @@ func (x *SetDnsFaultResponse) GetCountsSeparately() bool {
 		return x.CountsSeparately
 	}
 	return false
+}
+
+func (x *SetDnsFaultResponse) GetReplaced() *DnsFault {
+	if x != nil {
+		return x.Replaced
+	}
+	return nil
 }
 
 type ListDnsFaultsRequest struct {
@@ -9109,11 +9118,12 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x06lag_ms\x18\x05 \x01(\x03R\x05lagMs\x12\x1f\n" +
 	"\vduration_ms\x18\x06 \x01(\x03R\n" +
 	"durationMs\x12\x16\n" +
-	"\x06outage\x18\a \x01(\tR\x06outage\"\x8a\x01\n" +
+	"\x06outage\x18\a \x01(\tR\x06outage\"\xc2\x01\n" +
 	"\x13SetDnsFaultResponse\x120\n" +
 	"\x05fault\x18\x01 \x01(\v2\x1a.postern.admin.v1.DnsFaultR\x05fault\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12+\n" +
-	"\x11counts_separately\x18\x03 \x01(\bR\x10countsSeparately\"\x8b\x01\n" +
+	"\x11counts_separately\x18\x03 \x01(\bR\x10countsSeparately\x126\n" +
+	"\breplaced\x18\x04 \x01(\v2\x1a.postern.admin.v1.DnsFaultR\breplaced\"\x8b\x01\n" +
 	"\x14ListDnsFaultsRequest\x12\"\n" +
 	"\fwith_impacts\x18\xc8\x01 \x01(\bR\vwithImpacts\x12\x1a\n" +
 	"\bcalls_of\x18\xc9\x01 \x01(\tR\acallsOf\x12\x15\n" +
@@ -9890,180 +9900,181 @@ var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	38,  // 28: postern.admin.v1.ListDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
 	5,   // 29: postern.admin.v1.ListDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
 	41,  // 30: postern.admin.v1.SetDnsFaultResponse.fault:type_name -> postern.admin.v1.DnsFault
-	41,  // 31: postern.admin.v1.ListDnsFaultsResponse.faults:type_name -> postern.admin.v1.DnsFault
-	46,  // 32: postern.admin.v1.ListDnsFaultsResponse.impacts:type_name -> postern.admin.v1.Impact
-	129, // 33: postern.admin.v1.ListDnsFaultsResponse.affected_calls:type_name -> postern.admin.v1.ListDnsFaultsResponse.AffectedCallsEntry
-	146, // 34: postern.admin.v1.ListDnsFaultsResponse.node_hits:type_name -> postern.outage.v1.Hits
-	41,  // 35: postern.admin.v1.ClearDnsFaultsResponse.cleared:type_name -> postern.admin.v1.DnsFault
-	58,  // 36: postern.admin.v1.EnsureClientResponse.mappings:type_name -> postern.admin.v1.AddressMapping
-	147, // 37: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
-	130, // 38: postern.admin.v1.EnsureClientResponse.inbound_resolvers:type_name -> postern.admin.v1.EnsureClientResponse.InboundResolversEntry
-	148, // 39: postern.admin.v1.EnsureClientResponse.balancer_sockets:type_name -> postern.state.v1.BalancerSocket
-	51,  // 40: postern.admin.v1.EnsureClientResponse.real_network:type_name -> postern.admin.v1.RealNetwork
-	131, // 41: postern.admin.v1.RealNetwork.endpoint_ports:type_name -> postern.admin.v1.RealNetwork.EndpointPortsEntry
-	149, // 42: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
-	147, // 43: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
-	63,  // 44: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
-	58,  // 45: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
-	62,  // 46: postern.admin.v1.KeepServerResponse.remote_clients:type_name -> postern.admin.v1.RemoteClient
-	61,  // 47: postern.admin.v1.KeepServerResponse.decisions:type_name -> postern.admin.v1.ClientDecision
-	147, // 48: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
-	150, // 49: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
-	151, // 50: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
-	150, // 51: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
-	132, // 52: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
-	152, // 53: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
-	153, // 54: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
-	133, // 55: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
-	154, // 56: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
-	89,  // 57: postern.admin.v1.AccessComparison.doubts:type_name -> postern.admin.v1.Doubt
-	134, // 58: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
-	135, // 59: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
-	75,  // 60: postern.admin.v1.GetCanaryCountsResponse.access:type_name -> postern.admin.v1.AccessComparison
-	155, // 61: postern.admin.v1.ReadRequestsRequest.cache_check:type_name -> postern.edge.v1.CacheCheck
-	79,  // 62: postern.admin.v1.ReadRequestsResponse.requests:type_name -> postern.admin.v1.ServedRequest
-	156, // 63: postern.admin.v1.GetTrafficResponse.traffic:type_name -> postern.edge.v1.Traffic
-	136, // 64: postern.admin.v1.GetTrafficResponse.unreached:type_name -> postern.admin.v1.GetTrafficResponse.UnreachedEntry
-	157, // 65: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
-	137, // 66: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
-	138, // 67: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
-	158, // 68: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
-	86,  // 69: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
-	139, // 70: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
-	159, // 71: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
-	140, // 72: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
-	93,  // 73: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
-	1,   // 74: postern.admin.v1.ExplainConnectionResponse.verdict:type_name -> postern.admin.v1.Verdict
-	141, // 75: postern.admin.v1.ExplainConnectionResponse.unasked_edges:type_name -> postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
-	90,  // 76: postern.admin.v1.ExplainConnectionResponse.survey:type_name -> postern.admin.v1.Survey
-	89,  // 77: postern.admin.v1.ExplainConnectionResponse.doubts:type_name -> postern.admin.v1.Doubt
-	92,  // 78: postern.admin.v1.Survey.dependencies:type_name -> postern.admin.v1.Dependency
-	160, // 79: postern.admin.v1.Survey.routing:type_name -> postern.dns.v1.Routing
-	92,  // 80: postern.admin.v1.Survey.client:type_name -> postern.admin.v1.Dependency
-	91,  // 81: postern.admin.v1.Survey.client_vpc_subnets:type_name -> postern.admin.v1.SurveyedSubnet
-	0,   // 82: postern.admin.v1.Dependency.kind:type_name -> postern.admin.v1.DependencyKind
-	94,  // 83: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
-	150, // 84: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
-	161, // 85: postern.admin.v1.Hop.reason:type_name -> postern.hop.v1.Reason
-	97,  // 86: postern.admin.v1.ListLabelsResponse.labels:type_name -> postern.admin.v1.Label
-	100, // 87: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
-	100, // 88: postern.admin.v1.ListWarningsResponse.gaps:type_name -> postern.admin.v1.Warning
-	38,  // 89: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
-	103, // 90: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
-	142, // 91: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
-	5,   // 92: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
-	162, // 93: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
-	108, // 94: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
-	109, // 95: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
-	118, // 96: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
-	118, // 97: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
-	163, // 98: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
-	164, // 99: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
-	2,   // 100: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
-	9,   // 101: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
-	12,  // 102: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
-	14,  // 103: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
-	16,  // 104: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
-	18,  // 105: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
-	21,  // 106: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
-	23,  // 107: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
-	25,  // 108: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
-	27,  // 109: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
-	31,  // 110: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
-	33,  // 111: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
-	35,  // 112: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
-	37,  // 113: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
-	42,  // 114: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
-	44,  // 115: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
-	47,  // 116: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
-	49,  // 117: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
-	52,  // 118: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
-	54,  // 119: postern.admin.v1.Admin.RouteFunctionCall:input_type -> postern.admin.v1.RouteFunctionCallRequest
-	56,  // 120: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
-	59,  // 121: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
-	64,  // 122: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
-	66,  // 123: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
-	68,  // 124: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
-	70,  // 125: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
-	72,  // 126: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
-	74,  // 127: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
-	80,  // 128: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
-	77,  // 129: postern.admin.v1.Admin.ReadRequests:input_type -> postern.admin.v1.ReadRequestsRequest
-	165, // 130: postern.admin.v1.Admin.ListFlows:input_type -> postern.admin.v1.ListFlowsRequest
-	166, // 131: postern.admin.v1.Admin.ReportFlows:input_type -> postern.admin.v1.ReportFlowsRequest
-	167, // 132: postern.admin.v1.Admin.CheckFlows:input_type -> postern.admin.v1.CheckFlowsRequest
-	168, // 133: postern.admin.v1.Admin.WatchOutages:input_type -> postern.admin.v1.WatchOutagesRequest
-	82,  // 134: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
-	84,  // 135: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
-	87,  // 136: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
-	169, // 137: postern.admin.v1.Admin.Check:input_type -> postern.admin.v1.CheckRequest
-	95,  // 138: postern.admin.v1.Admin.ListLabels:input_type -> postern.admin.v1.ListLabelsRequest
-	98,  // 139: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
-	101, // 140: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
-	106, // 141: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
-	110, // 142: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
-	116, // 143: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
-	112, // 144: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
-	114, // 145: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
-	121, // 146: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
-	119, // 147: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
-	170, // 148: postern.admin.v1.Admin.LoadExisting:input_type -> postern.admin.v1.LoadExistingRequest
-	104, // 149: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
-	7,   // 150: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
-	10,  // 151: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
-	13,  // 152: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
-	15,  // 153: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
-	17,  // 154: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
-	19,  // 155: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
-	22,  // 156: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
-	24,  // 157: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
-	26,  // 158: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
-	28,  // 159: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
-	32,  // 160: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
-	34,  // 161: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
-	36,  // 162: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
-	40,  // 163: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
-	43,  // 164: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
-	45,  // 165: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
-	48,  // 166: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
-	50,  // 167: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
-	53,  // 168: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
-	55,  // 169: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
-	57,  // 170: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
-	60,  // 171: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
-	65,  // 172: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
-	67,  // 173: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
-	69,  // 174: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
-	71,  // 175: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
-	73,  // 176: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
-	76,  // 177: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
-	81,  // 178: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
-	78,  // 179: postern.admin.v1.Admin.ReadRequests:output_type -> postern.admin.v1.ReadRequestsResponse
-	171, // 180: postern.admin.v1.Admin.ListFlows:output_type -> postern.admin.v1.ListFlowsResponse
-	172, // 181: postern.admin.v1.Admin.ReportFlows:output_type -> postern.admin.v1.ReportFlowsResponse
-	173, // 182: postern.admin.v1.Admin.CheckFlows:output_type -> postern.admin.v1.CheckFlowsResponse
-	174, // 183: postern.admin.v1.Admin.WatchOutages:output_type -> postern.admin.v1.WatchOutagesResponse
-	83,  // 184: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
-	85,  // 185: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
-	88,  // 186: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
-	175, // 187: postern.admin.v1.Admin.Check:output_type -> postern.admin.v1.CheckResponse
-	96,  // 188: postern.admin.v1.Admin.ListLabels:output_type -> postern.admin.v1.ListLabelsResponse
-	99,  // 189: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
-	102, // 190: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
-	107, // 191: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
-	111, // 192: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
-	117, // 193: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
-	113, // 194: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
-	115, // 195: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
-	122, // 196: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
-	120, // 197: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
-	176, // 198: postern.admin.v1.Admin.LoadExisting:output_type -> postern.admin.v1.LoadExistingResponse
-	105, // 199: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
-	150, // [150:200] is the sub-list for method output_type
-	100, // [100:150] is the sub-list for method input_type
-	100, // [100:100] is the sub-list for extension type_name
-	100, // [100:100] is the sub-list for extension extendee
-	0,   // [0:100] is the sub-list for field type_name
+	41,  // 31: postern.admin.v1.SetDnsFaultResponse.replaced:type_name -> postern.admin.v1.DnsFault
+	41,  // 32: postern.admin.v1.ListDnsFaultsResponse.faults:type_name -> postern.admin.v1.DnsFault
+	46,  // 33: postern.admin.v1.ListDnsFaultsResponse.impacts:type_name -> postern.admin.v1.Impact
+	129, // 34: postern.admin.v1.ListDnsFaultsResponse.affected_calls:type_name -> postern.admin.v1.ListDnsFaultsResponse.AffectedCallsEntry
+	146, // 35: postern.admin.v1.ListDnsFaultsResponse.node_hits:type_name -> postern.outage.v1.Hits
+	41,  // 36: postern.admin.v1.ClearDnsFaultsResponse.cleared:type_name -> postern.admin.v1.DnsFault
+	58,  // 37: postern.admin.v1.EnsureClientResponse.mappings:type_name -> postern.admin.v1.AddressMapping
+	147, // 38: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
+	130, // 39: postern.admin.v1.EnsureClientResponse.inbound_resolvers:type_name -> postern.admin.v1.EnsureClientResponse.InboundResolversEntry
+	148, // 40: postern.admin.v1.EnsureClientResponse.balancer_sockets:type_name -> postern.state.v1.BalancerSocket
+	51,  // 41: postern.admin.v1.EnsureClientResponse.real_network:type_name -> postern.admin.v1.RealNetwork
+	131, // 42: postern.admin.v1.RealNetwork.endpoint_ports:type_name -> postern.admin.v1.RealNetwork.EndpointPortsEntry
+	149, // 43: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
+	147, // 44: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
+	63,  // 45: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
+	58,  // 46: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
+	62,  // 47: postern.admin.v1.KeepServerResponse.remote_clients:type_name -> postern.admin.v1.RemoteClient
+	61,  // 48: postern.admin.v1.KeepServerResponse.decisions:type_name -> postern.admin.v1.ClientDecision
+	147, // 49: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
+	150, // 50: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
+	151, // 51: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
+	150, // 52: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
+	132, // 53: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
+	152, // 54: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
+	153, // 55: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
+	133, // 56: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
+	154, // 57: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
+	89,  // 58: postern.admin.v1.AccessComparison.doubts:type_name -> postern.admin.v1.Doubt
+	134, // 59: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
+	135, // 60: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
+	75,  // 61: postern.admin.v1.GetCanaryCountsResponse.access:type_name -> postern.admin.v1.AccessComparison
+	155, // 62: postern.admin.v1.ReadRequestsRequest.cache_check:type_name -> postern.edge.v1.CacheCheck
+	79,  // 63: postern.admin.v1.ReadRequestsResponse.requests:type_name -> postern.admin.v1.ServedRequest
+	156, // 64: postern.admin.v1.GetTrafficResponse.traffic:type_name -> postern.edge.v1.Traffic
+	136, // 65: postern.admin.v1.GetTrafficResponse.unreached:type_name -> postern.admin.v1.GetTrafficResponse.UnreachedEntry
+	157, // 66: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
+	137, // 67: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
+	138, // 68: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
+	158, // 69: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
+	86,  // 70: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
+	139, // 71: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
+	159, // 72: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
+	140, // 73: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
+	93,  // 74: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
+	1,   // 75: postern.admin.v1.ExplainConnectionResponse.verdict:type_name -> postern.admin.v1.Verdict
+	141, // 76: postern.admin.v1.ExplainConnectionResponse.unasked_edges:type_name -> postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
+	90,  // 77: postern.admin.v1.ExplainConnectionResponse.survey:type_name -> postern.admin.v1.Survey
+	89,  // 78: postern.admin.v1.ExplainConnectionResponse.doubts:type_name -> postern.admin.v1.Doubt
+	92,  // 79: postern.admin.v1.Survey.dependencies:type_name -> postern.admin.v1.Dependency
+	160, // 80: postern.admin.v1.Survey.routing:type_name -> postern.dns.v1.Routing
+	92,  // 81: postern.admin.v1.Survey.client:type_name -> postern.admin.v1.Dependency
+	91,  // 82: postern.admin.v1.Survey.client_vpc_subnets:type_name -> postern.admin.v1.SurveyedSubnet
+	0,   // 83: postern.admin.v1.Dependency.kind:type_name -> postern.admin.v1.DependencyKind
+	94,  // 84: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
+	150, // 85: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
+	161, // 86: postern.admin.v1.Hop.reason:type_name -> postern.hop.v1.Reason
+	97,  // 87: postern.admin.v1.ListLabelsResponse.labels:type_name -> postern.admin.v1.Label
+	100, // 88: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
+	100, // 89: postern.admin.v1.ListWarningsResponse.gaps:type_name -> postern.admin.v1.Warning
+	38,  // 90: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
+	103, // 91: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
+	142, // 92: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	5,   // 93: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
+	162, // 94: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
+	108, // 95: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
+	109, // 96: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
+	118, // 97: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
+	118, // 98: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
+	163, // 99: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
+	164, // 100: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
+	2,   // 101: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
+	9,   // 102: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
+	12,  // 103: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
+	14,  // 104: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
+	16,  // 105: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
+	18,  // 106: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
+	21,  // 107: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
+	23,  // 108: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
+	25,  // 109: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
+	27,  // 110: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
+	31,  // 111: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
+	33,  // 112: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
+	35,  // 113: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
+	37,  // 114: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
+	42,  // 115: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
+	44,  // 116: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
+	47,  // 117: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
+	49,  // 118: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
+	52,  // 119: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
+	54,  // 120: postern.admin.v1.Admin.RouteFunctionCall:input_type -> postern.admin.v1.RouteFunctionCallRequest
+	56,  // 121: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
+	59,  // 122: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
+	64,  // 123: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
+	66,  // 124: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
+	68,  // 125: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
+	70,  // 126: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
+	72,  // 127: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
+	74,  // 128: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
+	80,  // 129: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
+	77,  // 130: postern.admin.v1.Admin.ReadRequests:input_type -> postern.admin.v1.ReadRequestsRequest
+	165, // 131: postern.admin.v1.Admin.ListFlows:input_type -> postern.admin.v1.ListFlowsRequest
+	166, // 132: postern.admin.v1.Admin.ReportFlows:input_type -> postern.admin.v1.ReportFlowsRequest
+	167, // 133: postern.admin.v1.Admin.CheckFlows:input_type -> postern.admin.v1.CheckFlowsRequest
+	168, // 134: postern.admin.v1.Admin.WatchOutages:input_type -> postern.admin.v1.WatchOutagesRequest
+	82,  // 135: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
+	84,  // 136: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
+	87,  // 137: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
+	169, // 138: postern.admin.v1.Admin.Check:input_type -> postern.admin.v1.CheckRequest
+	95,  // 139: postern.admin.v1.Admin.ListLabels:input_type -> postern.admin.v1.ListLabelsRequest
+	98,  // 140: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
+	101, // 141: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
+	106, // 142: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
+	110, // 143: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
+	116, // 144: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
+	112, // 145: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
+	114, // 146: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
+	121, // 147: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
+	119, // 148: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
+	170, // 149: postern.admin.v1.Admin.LoadExisting:input_type -> postern.admin.v1.LoadExistingRequest
+	104, // 150: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
+	7,   // 151: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
+	10,  // 152: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
+	13,  // 153: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
+	15,  // 154: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
+	17,  // 155: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
+	19,  // 156: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
+	22,  // 157: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
+	24,  // 158: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
+	26,  // 159: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
+	28,  // 160: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
+	32,  // 161: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
+	34,  // 162: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
+	36,  // 163: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
+	40,  // 164: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
+	43,  // 165: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
+	45,  // 166: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
+	48,  // 167: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
+	50,  // 168: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
+	53,  // 169: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
+	55,  // 170: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
+	57,  // 171: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
+	60,  // 172: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
+	65,  // 173: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
+	67,  // 174: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
+	69,  // 175: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
+	71,  // 176: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
+	73,  // 177: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
+	76,  // 178: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
+	81,  // 179: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
+	78,  // 180: postern.admin.v1.Admin.ReadRequests:output_type -> postern.admin.v1.ReadRequestsResponse
+	171, // 181: postern.admin.v1.Admin.ListFlows:output_type -> postern.admin.v1.ListFlowsResponse
+	172, // 182: postern.admin.v1.Admin.ReportFlows:output_type -> postern.admin.v1.ReportFlowsResponse
+	173, // 183: postern.admin.v1.Admin.CheckFlows:output_type -> postern.admin.v1.CheckFlowsResponse
+	174, // 184: postern.admin.v1.Admin.WatchOutages:output_type -> postern.admin.v1.WatchOutagesResponse
+	83,  // 185: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
+	85,  // 186: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
+	88,  // 187: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
+	175, // 188: postern.admin.v1.Admin.Check:output_type -> postern.admin.v1.CheckResponse
+	96,  // 189: postern.admin.v1.Admin.ListLabels:output_type -> postern.admin.v1.ListLabelsResponse
+	99,  // 190: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
+	102, // 191: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
+	107, // 192: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
+	111, // 193: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
+	117, // 194: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
+	113, // 195: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
+	115, // 196: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
+	122, // 197: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
+	120, // 198: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
+	176, // 199: postern.admin.v1.Admin.LoadExisting:output_type -> postern.admin.v1.LoadExistingResponse
+	105, // 200: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
+	151, // [151:201] is the sub-list for method output_type
+	101, // [101:151] is the sub-list for method input_type
+	101, // [101:101] is the sub-list for extension type_name
+	101, // [101:101] is the sub-list for extension extendee
+	0,   // [0:101] is the sub-list for field type_name
 }
 
 func init() { file_postern_admin_v1_admin_proto_init() }

@@ -234,7 +234,10 @@ type StoredOutage struct {
 	// The wall time at which the leader ends the outage, in Unix nanoseconds, or 0 if it lasts until it is cleared.
 	EndsAt int64 `protobuf:"varint,2,opt,name=ends_at,json=endsAt,proto3" json:"ends_at,omitempty"`
 	// The wall time at which the outage was added, in Unix nanoseconds. Earlier releases have stored 0.
-	BeganAt       int64 `protobuf:"varint,3,opt,name=began_at,json=beganAt,proto3" json:"began_at,omitempty"`
+	BeganAt int64 `protobuf:"varint,3,opt,name=began_at,json=beganAt,proto3" json:"began_at,omitempty"`
+	// Whether an edge or a node has been removed since the outage began, and has taken its count of hits with it.
+	HasLostEdge   bool `protobuf:"varint,4,opt,name=has_lost_edge,json=hasLostEdge,proto3" json:"has_lost_edge,omitempty"`
+	HasLostNode   bool `protobuf:"varint,5,opt,name=has_lost_node,json=hasLostNode,proto3" json:"has_lost_node,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -288,6 +291,20 @@ func (x *StoredOutage) GetBeganAt() int64 {
 		return x.BeganAt
 	}
 	return 0
+}
+
+func (x *StoredOutage) GetHasLostEdge() bool {
+	if x != nil {
+		return x.HasLostEdge
+	}
+	return false
+}
+
+func (x *StoredOutage) GetHasLostNode() bool {
+	if x != nil {
+		return x.HasLostNode
+	}
+	return false
 }
 
 // Hits counts the requests that outages have affected in one edge or node.
@@ -370,11 +387,13 @@ const file_postern_outage_v1_outage_proto_rawDesc = "" +
 	"\fjitter_nanos\x18\f \x01(\x03R\vjitterNanos\x12\x16\n" +
 	"\x06status\x18\r \x01(\rR\x06status\">\n" +
 	"\aOutages\x123\n" +
-	"\aoutages\x18\x01 \x03(\v2\x19.postern.outage.v1.OutageR\aoutages\"u\n" +
+	"\aoutages\x18\x01 \x03(\v2\x19.postern.outage.v1.OutageR\aoutages\"\xbd\x01\n" +
 	"\fStoredOutage\x121\n" +
 	"\x06outage\x18\x01 \x01(\v2\x19.postern.outage.v1.OutageR\x06outage\x12\x17\n" +
 	"\aends_at\x18\x02 \x01(\x03R\x06endsAt\x12\x19\n" +
-	"\bbegan_at\x18\x03 \x01(\x03R\abeganAt\"\x91\x01\n" +
+	"\bbegan_at\x18\x03 \x01(\x03R\abeganAt\x12\"\n" +
+	"\rhas_lost_edge\x18\x04 \x01(\bR\vhasLostEdge\x12\"\n" +
+	"\rhas_lost_node\x18\x05 \x01(\bR\vhasLostNode\"\x91\x01\n" +
 	"\x04Hits\x129\n" +
 	"\x06by_key\x18\x01 \x03(\v2\".postern.outage.v1.Hits.ByKeyEntryR\x05byKey\x12\x14\n" +
 	"\x05since\x18\x02 \x01(\x03R\x05since\x1a8\n" +
