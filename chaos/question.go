@@ -6,6 +6,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/internal/fault"
 )
 
 // calmTime is the time before, between and after the faults of ExperimentOfFaults.
@@ -34,4 +37,43 @@ func ExperimentOfFaults(faults []string, lasts time.Duration, variables map[stri
 		fmt.Fprintf(&b, "  provider: {type: postern, fault: %q, for: %v}\n", text, lasts+time.Duration(later)*calmTime)
 	}
 	return []byte(b.String())
+}
+
+// CheckActTogether returns an error if a fault of an ExperimentOfFaults would end an earlier fault.
+func CheckActTogether(e *experiment.Experiment) error {
+	var earlier []fault.Fault
+	for _, a := range e.Activities() {
+		if a.Provider.Postern == nil {
+			continue
+		}
+		later := a.Provider.Postern.Fault
+		if i := slices.IndexFunc(earlier, later.Replaces); i >= 0 {
+			return fmt.Errorf("%q would end %q, because a target has one fault at a time. Faults of two targets act together, such as %s",
+				later, earlier[i], describeCompatiblePair(earlier[i], later))
+		}
+		earlier = append(earlier, later)
+	}
+	return nil
+}
+
+// describeCompatiblePair returns faults that are like a pair with one target, but have two.
+func describeCompatiblePair(first, second fault.Fault) string {
+	note := ""
+	switch {
+	case second.IsOfAllAPIs():
+		second.On = fault.Targets{"NAME"}
+		note = "; the NAME of the API behind {{url}} is private"
+	case second.Kind == fault.Endpoints:
+		second.On = fault.Targets{"ZONE"}
+	case second.Kind == fault.DNS && second.On[0] == "all":
+		second.On = fault.Targets{"ns1"}
+	case second.Kind == fault.DNS:
+		second.On = fault.Targets{"all"}
+	case second.Kind == fault.Calls:
+		second.On = fault.Targets{"SERVICE:OPERATION"}
+	default:
+		second.Kind = fault.API
+		second.On = fault.Targets{"all"}
+	}
+	return fmt.Sprintf("%q and %q%s", first, second, note)
 }

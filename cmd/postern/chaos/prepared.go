@@ -95,6 +95,9 @@ func (p *preparedRun) parseFaults() (source flags, err error) {
 	if len(problems) > 0 {
 		return nil, cli.Usagef("--fault: %s", problems[0].Message)
 	}
+	if err := chaos.CheckActTogether(e); err != nil {
+		return nil, cli.Usagef("--fault: %w", err)
+	}
 	p.experiment = e
 	for _, text := range p.Fault {
 		source = append(source, "--fault", text)
