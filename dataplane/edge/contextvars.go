@@ -159,7 +159,7 @@ func (q *request) errorContextValue(name string) string {
 		}
 		return quoteJSON(q.errorMessage())
 	case "responseType":
-		return refusals[q.refused].kind
+		return q.replyTo(q.refused).kind
 	case "validationErrorString":
 		if q.refused == missingParameters || q.refused == bodyInvalid {
 			text := quoteJSON(q.refusalDetail())

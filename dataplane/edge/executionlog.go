@@ -118,7 +118,7 @@ func (x *executionLog) writeAll() {
 	}
 	switch {
 	case leftAuthorizer:
-		x.logFailure("Execution failed: the client closed the connection before the authorizer had responded")
+		x.logDeparture("before the authorizer had responded")
 	case q.outgoing.Integration != nil:
 		x.logIntegrationCall()
 	case q.refused > quotaExceeded:
@@ -126,9 +126,17 @@ func (x *executionLog) writeAll() {
 		// refused it.
 		x.logFailure(x.failureMessage())
 	case q.hasClientLeft():
-		x.logFailure("Execution failed: the client closed the connection before the integration was called")
+		x.logDeparture("before the integration was called")
 	}
 	x.logCompletion()
+}
+
+// logDeparture logs when the client has left.
+func (x *executionLog) logDeparture(when string) {
+	if held := x.q.out.held; held != nil && held.wasAbandoned {
+		when = fmt.Sprintf("while the fault %q delayed the response", held.fault)
+	}
+	x.logFailure("Execution failed: the client closed the connection " + when)
 }
 
 // throttleMessage returns the log message for a throttled request. The message says whether the limit of the API
@@ -200,7 +208,7 @@ func (x *executionLog) logIntegrationCall() {
 		}
 	}
 	if q.hasClientLeft() {
-		x.logFailure("Execution failed: the client closed the connection before the integration had responded")
+		x.logDeparture("before the integration had responded")
 		return
 	}
 	if q.refused == allowed && q.reason != "" {
@@ -249,7 +257,7 @@ func (x *executionLog) logCompletion() {
 	q := x.q
 	x.at = q.time.Add(time.Since(q.record.began))
 	if q.refused != allowed {
-		x.errorf("Gateway response type: %s with status code: %d", cmp.Or(refusals[q.refused].kind, "DEFAULT_4XX"), q.out.status)
+		x.errorf("Gateway response type: %s with status code: %d", cmp.Or(q.replyTo(q.refused).kind, "DEFAULT_4XX"), q.out.status)
 		x.errorf("Method completed with status: %d", q.out.status)
 	} else {
 		x.infof("Method completed with status: %d", q.out.status)

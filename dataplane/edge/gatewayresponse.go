@@ -10,7 +10,7 @@ import (
 // findGatewayResponse returns the custom gateway response that the API defines for the refusal a, or nil if the
 // default response applies. The default always applies if the stage is not known yet. As on AWS, it also
 // always applies to requests that are too large.
-func (q *request) findGatewayResponse(a *refusal) *mapping.GatewayResponse {
+func (q *request) findGatewayResponse(a *reply) *mapping.GatewayResponse {
 	if q.stage == nil || q.stage.GatewayResponses == nil || a.kind == "" || a.kind == "REQUEST_TOO_LARGE" {
 		return nil
 	}

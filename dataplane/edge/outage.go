@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -47,7 +48,34 @@ func apiOutages(q *request, t *compile.Table) outage.List {
 	if len(t.Outages()) == 0 {
 		return nil
 	}
-	return t.Outages().OfAPI(q.api.ID, q.stageName)
+	outages := t.Outages().OfAPI(q.api.ID, q.stageName)
+	if isPreflight(q.httpRequest) {
+		// A page can read a status only after a successful preflight, and does not know of that request.
+		return outages.WithoutFirst().Where(func(o *outagev1.Outage) bool { return o.GetStatus() == 0 })
+	}
+	return outages
+}
+
+// isPreflight reports whether a browser asks for the permission to send another request (Fetch, "CORS-preflight request").
+func isPreflight(r *http.Request) bool {
+	return r.Method == http.MethodOptions && r.Header.Get("Access-Control-Request-Method") != ""
+}
+
+// injectedResponseTypes maps a status to the type of the gateway's own error with that status, unless that is a default type.
+var injectedResponseTypes = map[int]string{
+	http.StatusUnauthorized:         refusals[unauthorized].kind,
+	http.StatusForbidden:            accessDenied.kind,
+	http.StatusUnsupportedMediaType: refusals[unsupportedMediaType].kind,
+	http.StatusTooManyRequests:      refusals[throttled].kind,
+	http.StatusGatewayTimeout:       refusals[backendTimeout].kind,
+}
+
+// asGatewayError lets the API's gateway responses shape a status that an outage of the API has injected.
+func (q *request) asGatewayError(v verdict) verdict {
+	if status := q.injected.status; status != 0 {
+		q.injected.kind = cmp.Or(injectedResponseTypes[status], fmt.Sprintf("DEFAULT_%dXX", status/100))
+	}
+	return v
 }
 
 // sufferAPIOutages differs from sufferOutages in that it delays the response, so a client that gives up has still had its
@@ -60,16 +88,17 @@ func sufferAPIOutages(e *Edge, q *request, r *http.Request) verdict {
 	q.hasMetAPIOutages = true
 	effect := e.draw(outages, r)
 	if effect.Delay > 0 {
-		q.out.held = &heldResponse{client: r.Context(), delay: effect.Delay}
+		q.out.held = &heldResponse{client: r.Context(), delay: effect.Delay, fault: effect.DelayedBy}
 		effect.Delay = 0
 	}
-	return e.suffer(q, r, effect, apiOutages)
+	return q.asGatewayError(e.suffer(q, r, effect, apiOutages))
 }
 
 // heldResponse is a response that an outage delays.
 type heldResponse struct {
 	client context.Context
 	delay  time.Duration
+	fault  string
 	// wasAbandoned is true if the client has left during the delay.
 	wasAbandoned bool
 }
@@ -82,7 +111,7 @@ func (h *heldResponse) wait() {
 }
 
 func previewAPIOutages(_ *Edge, q *request, _ *http.Request) verdict {
-	return q.previewOutages(apiOutages)
+	return q.asGatewayError(q.previewOutages(apiOutages))
 }
 
 func sufferPathOutages(e *Edge, q *request, r *http.Request) verdict {
@@ -151,7 +180,7 @@ func (q *request) injectResponse(effect outage.Effect) verdict {
 	if effect.Status == 0 && !effect.Dropped {
 		return allowed
 	}
-	q.injectedStatus = effect.Status
+	q.injected = reply{status: effect.Status, body: outage.Body}
 	q.reason = fmt.Sprintf("the fault %q is in force", effect.Fault)
 	q.probe.noteStoppingFault(effect.Fault)
 	return injectedByOutage

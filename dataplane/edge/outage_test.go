@@ -2,6 +2,7 @@ package edge
 
 import (
 	"bufio"
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -12,9 +13,13 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/posternhq/postern/dataplane/listen"
+	"github.com/posternhq/postern/dataplane/vpce"
 	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/outage"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
@@ -160,4 +165,55 @@ func openNetwork() *edgev1.VpcNetwork {
 			"10.61.0.50": {Id: "eni-client", Subnet: "b", Groups: []string{"open"}},
 		},
 	}
+}
+
+func TestInjectedStatusIsAGatewayError(t *testing.T) {
+	for status, kind := range map[int]string{
+		400: "DEFAULT_4XX", 401: "UNAUTHORIZED", 403: "ACCESS_DENIED", 429: "THROTTLED", 503: "DEFAULT_5XX", 504: "INTEGRATION_TIMEOUT",
+	} {
+		w := newWorld()
+		w.outages = []*outagev1.Outage{{Fault: "f", Api: privateAPI, Share: 1, Status: uint32(status)}}
+		for _, kind := range responseTypes {
+			own := gatewayResponse(kind, "", `$context.error.responseType: $context.error.message`, "X-Type", "'"+kind+"'")
+			w.stages[0].GatewayResponses = append(w.stages[0].GatewayResponses, own)
+		}
+		got := serveFrom(w.edge(t), viaA, httptest.NewRequestWithContext(t.Context(), "GET", "https://"+privateHost+"/prod/pets", nil))
+		if got.Code != status || got.Header().Get("X-Type") != kind || got.Body.String() != kind+": Postern injected this response" {
+			t.Errorf("the status %d gives %d, %v and %q, want the gateway response %s", status, got.Code, got.Header(), got.Body, kind)
+		}
+	}
+}
+
+func TestPreflightLeavesTheFirstRequests(t *testing.T) {
+	for _, o := range []*outagev1.Outage{{Share: 1, Status: 503}, {First: 1, Status: 503}, {First: 1}} {
+		o.Api = privateAPI
+		w := newWorld()
+		w.outages = []*outagev1.Outage{o}
+		e := w.edge(t)
+		e.cfg.Tally = outage.NewTally("", e.Table().Outages)
+		r := httptest.NewRequestWithContext(t.Context(), "OPTIONS", "https://"+privateHost+"/prod/pets", nil)
+		r.Header.Set("Access-Control-Request-Method", "GET")
+		if got := serveFrom(e, viaA, r); got.Code == 503 || e.cfg.Tally.Find("", 0).Hits() != 0 {
+			t.Errorf("%v: a preflight got %d, or counts as a hit", o, got.Code)
+		}
+		r.Header.Del("Access-Control-Request-Method")
+		if o.GetStatus() != 0 && serveFrom(e, viaA, r).Code != 503 {
+			t.Errorf("%v spares an OPTIONS request that is no preflight", o)
+		}
+	}
+}
+
+func TestLogOfAClientThatLeavesADelayedResponse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := withErrorLog(newWorld())
+		w.outages = []*outagev1.Outage{{Fault: "api all slow 1h", Api: outage.AllAPIs, Share: 1, DelayNanos: int64(time.Hour)}}
+		e := w.edge(t)
+		ctx, cancel := context.WithTimeout(listen.WithArrival(t.Context(), func() *vpce.Arrival { return viaA }), time.Second)
+		defer cancel()
+		e.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "GET", "https://"+privateHost+"/prod/pets", nil))
+		logged := e.ReadLogs(&edgev1.LogQuery{ApiId: privateAPI, Stage: "prod"}).String()
+		if !strings.Contains(logged, "closed the connection while the fault") || strings.Contains(logged, "had responded") {
+			t.Errorf("the log does not blame the delay: %s", logged)
+		}
+	})
 }

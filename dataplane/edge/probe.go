@@ -106,7 +106,7 @@ func (e *Edge) Probe(m *edgev1.Probe) (*edgev1.ProbeResult, error) {
 	} else {
 		result.Decision = newDenial("", q, r, v).explain(e.cfg.ID)
 		q.refused = v
-		if v == injectedByOutage && q.injectedStatus == 0 {
+		if v == injectedByOutage && q.injected.status == 0 {
 			result.NoConnection = q.reason
 		} else {
 			q.writeRefusal(r, v)

@@ -1,7 +1,6 @@
 package edge
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"log/slog"
@@ -31,9 +30,17 @@ func (e *Edge) refuse(q *request, r *http.Request, v verdict) {
 	e.logRefusal(r.Context(), q, r, v)
 }
 
+// replyTo returns the gateway's own response for a verdict.
+func (q *request) replyTo(v verdict) *reply {
+	if v == injectedByOutage && q.injected.status != 0 {
+		return &q.injected
+	}
+	return &refusals[v].reply
+}
+
 // writeRefusal writes the API's gateway response for a verdict, or else the default response.
 func (q *request) writeRefusal(r *http.Request, v verdict) {
-	a := &refusals[v]
+	a := q.replyTo(v)
 	header := q.out.Header()
 	if v == malformedQuery {
 		// AWS refuses such a request before any API sees it, and sends no body.
@@ -58,7 +65,7 @@ func (q *request) writeRefusal(r *http.Request, v verdict) {
 		body = q.buildErrorBody(v)
 	}
 	header["Content-Length"] = []string{strconv.Itoa(len(body))}
-	q.out.WriteHeader(cmp.Or(q.injectedStatus, a.status))
+	q.out.WriteHeader(a.status)
 	q.out.Write([]byte(body)) // an error means that the client is gone
 }
 
@@ -127,7 +134,7 @@ func (e *Edge) logRefusal(ctx context.Context, q *request, r *http.Request, v ve
 	attrs := []slog.Attr{
 		slog.String("result", refusals[v].result),
 		slog.String("why", refusals[v].reason),
-		slog.String("response_type", refusals[v].kind),
+		slog.String("response_type", q.replyTo(v).kind),
 		slog.String("request_id", q.requestID),
 		slog.String("decision", q.decisionID),
 		slog.String("policy", policyKindNames[q.outcome.Source]),

@@ -115,8 +115,8 @@ type request struct {
 	canaryTicket pendingCanaryRequest
 	// record collects the data for the stage's logs. It is nil if the stage has logging disabled.
 	record *logRecord
-	// injectedStatus is the status with which an outage replaces the response, or 0.
-	injectedStatus int
+	// injected is the reply with which an outage replaces the response. Its status is 0 if there is none.
+	injected reply
 	// hasMetAPIOutages keeps a request that is authorized twice from meeting those outages twice.
 	hasMetAPIOutages bool
 	// hasForwardedHeaders is true once addForwardedHeaders has added its headers.
