@@ -60,10 +60,23 @@ func limits() grpc.DialOption {
 	return grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(MaxMessage))
 }
 
+// reconnectWithin replaces gRPC's backoff of up to two minutes, during which calls fail although their server is back.
+func reconnectWithin(limit time.Duration) grpc.DialOption {
+	return grpc.WithConnectParams(grpc.ConnectParams{
+		Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: limit},
+		MinConnectTimeout: connectTimeout,
+	})
+}
+
+// clientReconnectLimit is shorter than an election, so that a client is back before a restarted node accepts writes.
+// No wait covers the clients, such as the runner of functions.
+const clientReconnectLimit = 100 * time.Millisecond
+
 // ToCluster returns a connection for a client of the cluster's public API. It uses
 // the proxy in the environment, if there is one.
 func ToCluster(target string, creds credentials.TransportCredentials, options ...grpc.DialOption) (*grpc.ClientConn, error) {
-	return grpc.NewClient(target, append([]grpc.DialOption{grpc.WithTransportCredentials(creds), limits()}, options...)...)
+	defaults := []grpc.DialOption{grpc.WithTransportCredentials(creds), limits(), reconnectWithin(clientReconnectLimit)}
+	return grpc.NewClient(target, append(defaults, options...)...)
 }
 
 // Permanent reports whether retrying a call is useless, because the request itself
@@ -111,11 +124,7 @@ func Between(dial Dialer, address string, creds credentials.TransportCredentials
 			}
 			return c.progress.Of(conn), nil
 		}),
-		// Leaders change too fast for gRPC's default backoff of up to two minutes.
-		grpc.WithConnectParams(grpc.ConnectParams{
-			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
-			MinConnectTimeout: connectTimeout,
-		}),
+		reconnectWithin(time.Second),
 		// Give up a connection that was cut without notice, so that the next call
 		// dials again. Otherwise, calls would wait for minutes until the kernel
 		// stops resending.

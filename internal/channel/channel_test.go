@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -130,6 +131,32 @@ func TestHeardDuringLongMessages(t *testing.T) {
 		}
 		if took := time.Since(began); took < time.Minute || longest > time.Second {
 			t.Errorf("%v for the message, with a silence of %v", took, longest)
+		}
+	})
+}
+
+func TestClientReconnectsSoonAfterALongOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ln := &pipes{conns: make(chan net.Conn), done: make(chan struct{})}
+		serve(t, ln, 1)
+		back := time.Now().Add(5 * time.Minute)
+		dial := grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) {
+			if time.Now().Before(back) {
+				return nil, syscall.ECONNREFUSED
+			}
+			here, there := net.Pipe()
+			ln.conns <- there
+			return here, nil
+		})
+		conn, err := ToCluster("passthrough:///there:1", insecure.NewCredentials(), dial)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		conn.Connect()
+		time.Sleep(time.Until(back) + 2*clientReconnectLimit)
+		if _, err := syncv1.NewEdgeSyncClient(conn).SignCertificate(t.Context(), &syncv1.SignCertificateRequest{}); err != nil {
+			t.Error(err)
 		}
 	})
 }
