@@ -3,6 +3,7 @@ package policybench
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -39,6 +40,15 @@ func describePolicies(comparisons []Comparison, old *Summary, others []*Summary)
 	return strings.Join(sentences, " ")
 }
 
+// HowChangeIsTaken explains a Comparison for which IsUnlikeMedians is true.
+const HowChangeIsTaken = "the comparison is the median ratio of every new run to every old run"
+
+// IsUnlikeMedians reports whether the change differs visibly from the ratio of the two times, as it can if the runs scatter.
+func (c Comparison) IsUnlikeMedians() bool {
+	const rounding = 0.01
+	return c.Change != nil && math.Abs((1+c.Change.Center/100)*c.Old.Center/c.New.Center-1) > rounding
+}
+
 func describeChange(c Comparison, subject, reference string) string {
 	if c.Change == nil {
 		return fmt.Sprintf("%s takes %s ns per decision, and %s has no usable time.", subject, FormatNumber(c.New.Center), reference)
@@ -47,6 +57,9 @@ func describeChange(c Comparison, subject, reference string) string {
 		reference += " for " + string(c.Class) + " requests"
 	}
 	times := fmt.Sprintf("%s and %s ns per decision", FormatNumber(c.New.Center), FormatNumber(c.Old.Center))
+	if c.IsUnlikeMedians() {
+		times = "their medians are " + times + ", but " + HowChangeIsTaken
+	}
 	if c.Change.ContainsZero() {
 		return fmt.Sprintf("%s takes as long as %s, within the noise: %s.", subject, reference, times)
 	}

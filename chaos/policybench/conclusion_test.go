@@ -21,6 +21,8 @@ func TestConclusion(t *testing.T) {
 			Change:   &estimate.Interval{Low: percent - 5, Center: percent, High: percent + 5},
 		}
 	}
+	scattered := changed("", 35)
+	scattered.New.Center = 171
 	for _, test := range []struct {
 		summaries []*Summary
 		report    Report
@@ -35,6 +37,8 @@ func TestConclusion(t *testing.T) {
 			"new.json takes as long as old.json, within the noise: 102 and 100 ns per decision."},
 		{workloads, Report{Comparisons: []Comparison{changed("W2", 2), changed("W1", 20)}},
 			"These benchmarks are slower than the baseline: W1 (+20.0%)."},
+		{files, Report{Comparisons: []Comparison{scattered}},
+			"new.json takes 1.35 times as long as old.json: their medians are 171 and 100 ns per decision, but " + HowChangeIsTaken + "."},
 		{files, Report{Verdict: "within"}, "Passed."},
 	} {
 		test.report.Evidence.Require("Every run was measured").Observe("")

@@ -236,6 +236,9 @@ func printComparisons(g *cli.Globals, all policybench.Report) {
 	}
 	cli.Fprintln(g.Stdout)
 	cli.Table(g.Stdout, withoutEmptyColumns(rows))
+	if slices.ContainsFunc(all.Comparisons, policybench.Comparison.IsUnlikeMedians) {
+		cli.Fprintf(g.Stdout, "The times are medians, but %s.\n", policybench.HowChangeIsTaken)
+	}
 }
 
 // withoutEmptyColumns removes the columns of a table that have no value below their heading.
