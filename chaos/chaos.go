@@ -10,6 +10,7 @@ package chaos
 
 import (
 	"context"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -173,6 +174,11 @@ func (s clusterUnderTest) startRecordingUserTraffic(ctx context.Context, e *expe
 	}
 }
 
+// newSockets returns the transport of the built-in load.
+func (cfg Config) newSockets(record *history.Recorder, members func() []load.Member, roots *x509.CertPool) *load.Sockets {
+	return &load.Sockets{Record: record, Members: members, Roots: roots, Shared: !cfg.Replay, IsBesideProgram: cfg.Experiment.Client != nil}
+}
+
 // Run runs an experiment. An error means that the experiment could not run, or that its results could not
 // be written. Failures of the system are reported in the Result.
 func Run(ctx context.Context, cfg Config) (*Result, error) {
@@ -305,7 +311,7 @@ func runOnProcesses(ctx, asked context.Context, cfg Config, s clusterUnderTest, 
 	if err != nil {
 		return nil, err
 	}
-	sockets := &load.Sockets{Record: s.recorder, Members: s.Members, Roots: roots, Shared: !cfg.Replay}
+	sockets := cfg.newSockets(s.recorder, s.Members, roots)
 	defer sockets.Close()
 	session.Load = load.Config{
 		Members:   s.Members,

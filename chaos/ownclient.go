@@ -54,7 +54,7 @@ func (o *ownClient) startAt(ctx context.Context, place userprogram.Place) (stop 
 		recording.Stop()
 		kill()
 		program.Close()
-		o.outcome = verdict.Program{Exit: recording.Exit(), Unreported: recording.Unreported()}
+		o.outcome = verdict.Program{Exit: recording.Exit(), Complaints: recording.Complaints()}
 	}
 	if err := recording.AwaitHealth(ctx); err != nil {
 		kill()

@@ -61,8 +61,8 @@ func describeCompatiblePair(first, second fault.Fault) string {
 	note := ""
 	switch {
 	case second.IsOfAllAPIs():
-		second.On = fault.Targets{"NAME"}
-		note = "; the NAME of the API behind {{url}} is private"
+		second.On = fault.Targets{"private"}
+		note = ", where private is the API behind {{url}}"
 	case second.Kind == fault.Endpoints:
 		second.On = fault.Targets{"ZONE"}
 	case second.Kind == fault.DNS && second.On[0] == "all":

@@ -14,7 +14,7 @@ func TestFaultsThatCannotActTogether(t *testing.T) {
 		// suggested is empty if the faults act together.
 		suggested string
 	}{
-		{"api all status 503", "api all slow 10ms", "api NAME slow 10ms"},
+		{"api all status 503", "api all slow 10ms", "api private slow 10ms"},
 		{"api shop status 503", "api shop slow 10ms", "api all slow 10ms"},
 		{"function f down", "function f slow 1s", "api all slow 1s"},
 		{"dns all lag 1s", "dns all lag 2s", "dns ns1 lag 2s"},

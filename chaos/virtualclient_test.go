@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
+	"net/http"
 	"os/exec"
 	"slices"
 	"sync"
@@ -15,11 +15,14 @@ import (
 
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/chaos/load"
 	"github.com/posternhq/postern/chaos/runner"
+	"github.com/posternhq/postern/chaos/series"
 	"github.com/posternhq/postern/chaos/userprogram"
 	"github.com/posternhq/postern/chaos/usertraffic"
 	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/outage"
 	"github.com/posternhq/postern/internal/sched"
 )
 
@@ -36,7 +39,12 @@ const (
 type virtualFault struct {
 	kind  harm
 	lasts time.Duration
+	// hasLoad is true if the built-in load meets the fault too.
+	hasLoad bool
 }
+
+// refusesShare returns a fault with which the edges refuse a percentage of the attempts.
+func refusesShare(percent int) harm { return harm(fmt.Sprintf("api all status 503 %d%%", percent)) }
 
 // virtualClient describes a program that runs in virtual time.
 type virtualClient struct {
@@ -47,6 +55,8 @@ type virtualClient struct {
 	backoff, timeout time.Duration
 	// extraFailures is the number of requests that fail during the fault, whatever their attempts get.
 	extraFailures int
+	// hidesFailures is true if the program reports its failures only on standard error.
+	hidesFailures bool
 }
 
 // loggedRequest is what a client knows about one of its requests.
@@ -69,6 +79,10 @@ type virtualWorld struct {
 	runner.Cluster
 	client   virtualClient
 	recorder *history.Recorder
+	// The edges count the fault's hits in tally, by the code of real edges. The world's own seed decides the share.
+	injected fault.Fault
+	tally    *outage.Tally
+	load     *load.Sockets
 
 	mu     sync.Mutex
 	random *rand.Rand
@@ -85,12 +99,33 @@ func (w *virtualWorld) InjectFault(_ context.Context, f fault.Fault, lasts time.
 	w.run.to = time.Now().Add(lasts)
 	w.recorder.AddEvent(history.Line{Kind: history.Fault, Key: "1", Value: f.String()})
 	injection := &runner.Injection{Fault: f, Began: time.Now()}
+	w.injected = f
 	w.healed.Go(func() {
 		time.Sleep(lasts)
 		w.recorder.AddEvent(history.Line{Kind: history.Healed, Key: "1"})
-		injection.RecordEnd(time.Now(), 1)
+		injection.RecordEnd(time.Now(), w.countHits())
 	})
 	return injection, nil
+}
+
+var everyRequest = outage.List{{Fault: "selected", Share: 1, Status: 503}}
+
+// countHits lets the built-in load meet the fault that has ended, and returns all hits.
+func (w *virtualWorld) countHits() int64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.injected.Kind != fault.API {
+		return 1
+	}
+	const usualRate = 20
+	for range int(usualRate * w.run.fault.lasts.Seconds()) {
+		if w.run.fault.hasLoad && 100*w.random.Float64() < w.injected.Percent {
+			request := &http.Request{Header: http.Header{}}
+			w.load.Identify(request)
+			everyRequest.DrawFor(request, w.tally)
+		}
+	}
+	return w.tally.Find(everyRequest[0].GetFault(), 0).Hits()
 }
 
 func (w *virtualWorld) EndAllFaults(context.Context) error {
@@ -103,21 +138,33 @@ func (*virtualWorld) Close()                {}
 
 func (w *virtualWorld) Start(ctx context.Context, cmd *exec.Cmd) (wait func() error, err error) {
 	if w.client.isPersistent {
-		return func() error { return w.loop(ctx, cmd.Stdout) }, nil
+		return func() error { return w.loop(ctx, cmd) }, nil
 	}
 	return func() error {
-		if w.send(ctx).hasFailed {
+		fmt.Fprintln(cmd.Stderr, greeting)
+		switch hasFailed := w.send(ctx).hasFailed; {
+		case hasFailed && w.client.hidesFailures:
+			fmt.Fprintln(cmd.Stderr, "request failed")
+		case hasFailed:
 			return errors.New("exit status 1")
 		}
 		return nil
 	}, nil
 }
 
-func (w *virtualWorld) loop(ctx context.Context, stdout io.Writer) error {
+// greeting is what a program writes to standard error when it starts.
+const greeting = "Picked up JAVA_TOOL_OPTIONS"
+
+func (w *virtualWorld) loop(ctx context.Context, cmd *exec.Cmd) error {
+	fmt.Fprintln(cmd.Stderr, greeting)
 	for sched.Sleep(ctx, w.client.interval) {
 		r := w.send(ctx)
+		stream := cmd.Stdout
+		if r.hasFailed && w.client.hidesFailures {
+			stream = cmd.Stderr
+		}
 		if ctx.Err() == nil {
-			fmt.Fprintln(stdout, map[bool]string{false: "ok", true: "error"}[r.hasFailed], r.end.Sub(r.start).Seconds(), "s")
+			fmt.Fprintln(stream, map[bool]string{false: "ok", true: "error"}[r.hasFailed], r.end.Sub(r.start).Seconds(), "s")
 		}
 	}
 	return nil
@@ -161,21 +208,43 @@ func (w *virtualWorld) attempt() (took time.Duration, isHit bool) {
 		return w.client.timeout, true
 	case kind == refusesSome && w.random.IntN(100) >= 30, kind == refusesFirst && w.refused > 0:
 		return took, false
+	case w.injected.Kind == fault.API && 100*w.random.Float64() >= w.injected.Percent:
+		return took, false
+	case w.injected.Kind == fault.API:
+		everyRequest.DrawFor(&http.Request{}, w.tally)
 	}
 	w.refused++
 	return took, true
 }
 
-// runVirtually asks what a fault does to a client, as `chaos run --fault` does. Only the cluster and the program are imitated.
-func runVirtually(t *testing.T, f virtualFault, c virtualClient, seed uint64) (run virtualRun) {
+// virtualGate says how a run is judged. The zero value only asks what the fault does.
+type virtualGate struct {
+	threshold string
+	// probe is a further step of the method. isWholeFile is true if that file states the client, and so is no question.
+	probe       string
+	isWholeFile bool
+	isCompared  bool
+}
+
+// runVirtually runs an experiment about a client, as `chaos run --fault` does. Only the cluster and the program are imitated.
+func runVirtually(t *testing.T, f virtualFault, c virtualClient, gate virtualGate, seed uint64) (run virtualRun) {
 	client := experiment.Client{Command: []string{"./client"}, Persistent: c.isPersistent, Timeout: time.Minute}
 	if !c.isPersistent {
 		client.Interval = c.interval
 	}
-	text, err := experiment.AsQuestionAbout(client, ExperimentOfFaults([]string{string(f.kind)}, f.lasts, nil))
+	text, err := experiment.AsQuestionAbout(client, append(ExperimentOfFaults([]string{string(f.kind)}, f.lasts, nil), gate.probe...))
 	e, problems := experiment.Parse(text)
 	if err != nil || len(problems) > 0 {
 		t.Fatal(err, problems)
+	}
+	e.IsQuestion = !gate.isWholeFile
+	judged := verdict.Config{IsCompared: gate.isCompared}
+	if gate.threshold != "" {
+		threshold, err := series.ParseThreshold(gate.threshold, e)
+		if err != nil {
+			t.Fatal(err)
+		}
+		judged.JudgeThresholds = series.JudgeOf([]series.Threshold{threshold})
 	}
 	synctest.Test(t, func(t *testing.T) {
 		observer := NewObserver(nil)
@@ -186,6 +255,8 @@ func runVirtually(t *testing.T, f virtualFault, c virtualClient, seed uint64) (r
 			traffic.Add(l)
 		})
 		observer.Attach(w.recorder)
+		w.tally = outage.NewTally("", func() outage.List { return everyRequest })
+		w.load = Config{Experiment: e}.newSockets(w.recorder, nil, nil)
 		phase := drawTime(w.random, 0, c.interval)
 		own := &ownClient{cluster: clusterUnderTest{Observer: observer}, abort: func(err error) { t.Error(err) }}
 		own.cfg.Experiment = e
@@ -205,9 +276,14 @@ func runVirtually(t *testing.T, f virtualFault, c virtualClient, seed uint64) (r
 			t.Fatal(err)
 		}
 		own.outcome.AtEdges = &usertraffic.Coverage{}
+		if w.injected.Kind == fault.API {
+			own.outcome.AtEdges = &usertraffic.Coverage{Requests: len(w.run.log), Errors: w.refused}
+		}
+		judged.Traffic = traffic.Coverage(w.recorder.Epoch())
+		judged.Program = &own.outcome
 		run = w.run
 		run.stopped = time.Now()
-		run.result = observer.Judge(e, journal, verdict.Config{Traffic: traffic.Coverage(w.recorder.Epoch()), Program: &own.outcome})
+		run.result = observer.Judge(e, journal, judged)
 		slices.SortFunc(run.log, func(a, b loggedRequest) int { return a.start.Compare(b.start) })
 	})
 	return run

@@ -47,6 +47,87 @@ func drawTime(r *rand.Rand, low, high time.Duration) time.Duration {
 
 // A worse client never gets a better result. The expected values come from the clients' own logs.
 func TestWorseClientGetsNoBetterResult(t *testing.T) {
+	t.Run("beside a baseline", checkComparisons)
+	t.Run("under a limit", checkLimits)
+}
+
+// checkLimits checks that no gate passes a client that has missed the limit or has never met the fault, and that a correct
+// client passes. A limit gives the same exit code as a flag and as a probe.
+func checkLimits(t *testing.T) {
+	seen := map[string]int{}
+	for seed := range uint64(150) {
+		r := rand.New(rand.NewPCG(seed, 120))
+		percent := []int{1, 4, 30, 99}[r.IntN(4)]
+		f := virtualFault{
+			kind:    []harm{refusesShare(percent), refusesShare(percent), refusesSome, refusesAll}[r.IntN(4)],
+			lasts:   drawTime(r, 1500*time.Millisecond, 8*time.Second),
+			hasLoad: r.IntN(3) > 0,
+		}
+		c := virtualClient{
+			isPersistent:  r.IntN(2) == 0,
+			interval:      []time.Duration{50 * time.Millisecond, 300 * time.Millisecond, 2 * time.Second}[r.IntN(3)],
+			retries:       []int{0, 0, 3}[r.IntN(3)],
+			backoff:       drawTime(r, 10*time.Millisecond, 200*time.Millisecond),
+			hidesFailures: r.IntN(2) == 0,
+		}
+		limit := []float64{0, 1, 20}[r.IntN(3)]
+		probe := fmt.Sprintf("- {type: probe, name: errors, tolerance: [0, %g], provider: {type: postern, errors: own, period: during}}", limit)
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			t.Logf("%+v, %+v, with the limit %g%%", f, c, limit)
+			run := runVirtually(t, f, c, virtualGate{threshold: fmt.Sprintf("%s <= %g%%", errorsFigure, limit)}, seed)
+			code := run.result.Outcome.ExitCode
+			kind := classify(run, c, limit)
+			seen[kind]++
+			if kind != unclearClient && (code == 0) != (kind == correctClient) {
+				t.Errorf("a client that %s gets the exit code %d: %s", kind, code, run.result.Outcome.Sentence)
+			}
+			for _, gate := range []virtualGate{{probe: probe}, {probe: probe, isWholeFile: true}} {
+				if other := runVirtually(t, f, c, gate, seed).result.Outcome; other.ExitCode != code {
+					t.Errorf("the flag gives %d, and %+v gives %d: %s", code, gate, other.ExitCode, other.Sentence)
+				}
+			}
+			compared := runVirtually(t, f, c, virtualGate{isCompared: true}, seed).result.Outcome
+			if compared.ExitCode == 0 && (kind == hidingClient || kind == luckyClient) {
+				t.Errorf("a client that %s counts in a comparison: %s", kind, compared.Sentence)
+			}
+		})
+	}
+	for _, kind := range []string{correctClient, failingClient, hidingClient, luckyClient} {
+		if seen[kind] < 10 {
+			t.Errorf("only %d clients were drawn of which the log shows that each %s", seen[kind], kind)
+		}
+	}
+}
+
+// These are the kinds of clients, as their own logs show them.
+const (
+	correctClient = "meets the fault and the limit"
+	failingClient = "misses the limit"
+	hidingClient  = "misses the limit on standard error"
+	luckyClient   = "never meets the fault"
+	unclearClient = "may pass or not"
+)
+
+func classify(run virtualRun, c virtualClient, limit float64) string {
+	hasMet := slices.ContainsFunc(run.log, func(r loggedRequest) bool { return r.hasMetFault })
+	hasFailed := slices.ContainsFunc(run.log, func(r loggedRequest) bool { return r.hasFailed })
+	// The world counts only the hits of faults at the edges.
+	hasTrueHits := run.fault.kind != refusesSome && run.fault.kind != refusesAll
+	switch {
+	case !hasMet && hasTrueHits:
+		return luckyClient
+	case run.truth(errorsFigure) > limit && c.hidesFailures:
+		return hidingClient
+	case run.truth(errorsFigure) > limit:
+		return failingClient
+	case !hasMet || hasFailed && c.hidesFailures:
+		return unclearClient
+	}
+	return correctClient
+}
+
+// checkComparisons checks that a gate with a baseline passes an equal client, and no worse one.
+func checkComparisons(t *testing.T) {
 	failedGates := map[string]int{}
 	for seed := range uint64(80) {
 		r := rand.New(rand.NewPCG(seed, 112))
@@ -93,7 +174,7 @@ func TestWorseClientGetsNoBetterResult(t *testing.T) {
 // repeat performs the runs of a series, and compares each result with the client's log.
 func repeat(t *testing.T, f virtualFault, c virtualClient, firstSeed uint64) (runs []virtualRun) {
 	for i := range uint64(estimate.MinRunsToCompare) {
-		run := runVirtually(t, f, c, firstSeed+i)
+		run := runVirtually(t, f, c, virtualGate{isCompared: true}, firstSeed+i)
 		checkFiguresAreOwn(t, run)
 		runs = append(runs, run)
 	}

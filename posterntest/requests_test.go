@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/posternhq/postern/internal/requestfeed"
 	"github.com/posternhq/postern/posterntest"
 	"github.com/posternhq/postern/test/poll"
 )
@@ -142,4 +143,16 @@ func TestUnknownHitsAreAnError(t *testing.T) {
 	if hits, err := s.FaultHits(t.Context(), counted); err == nil {
 		t.Errorf("got %d hits without those of a stopped edge, want an error", hits)
 	}
+}
+
+// The built-in load of an experiment leaves an API named shop in the cluster.
+func TestNameMeansTheUsersAPI(t *testing.T) {
+	s := newShop(t, 1)
+	response, err := http.Post(s.URL+"/restapis", "", strings.NewReader(`{"name": "shop", "tags": {"`+requestfeed.LoadTag+`": "true"}}`))
+	must(t, err)
+	must(t, response.Body.Close())
+	if response.StatusCode != http.StatusCreated {
+		t.Fatalf("creating the load's API: %s", response.Status)
+	}
+	s.checkStatuses(t, "api shop status 503 first 1", 503, 200)
 }

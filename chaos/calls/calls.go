@@ -231,3 +231,6 @@ func (t *Tally) StatsIn(name string, w Window, waiting ...history.Line) (s Stats
 	}
 	return s
 }
+
+// UntimedAdvice explains why the requests of the user's program have no latency.
+const UntimedAdvice = "your program states no latencies; let it print lines such as `ok 12ms`"

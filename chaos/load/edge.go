@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/internal/requestfeed"
 )
 
 // shopAPI is a REGIONAL API that the load keeps redeploying. Each deployment puts its sequence number into two
@@ -45,6 +46,7 @@ func (l *Load) createResources(ctx context.Context) error {
 	type api struct{ ID, RootResourceID string }
 	create := func(name, kind string) (made api, err error) {
 		in := map[string]any{"name": name, "endpointConfiguration": map[string]any{"types": []string{kind}}}
+		in["tags"] = map[string]string{requestfeed.LoadTag: "true"}
 		if kind == "PRIVATE" {
 			in["policy"] = allowAllPolicy
 		}

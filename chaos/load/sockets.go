@@ -22,6 +22,7 @@ import (
 	"github.com/posternhq/postern/internal/channel"
 	"github.com/posternhq/postern/internal/display/progress"
 	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/requestfeed"
 	"github.com/posternhq/postern/internal/vpc/vpcclient"
 	"github.com/posternhq/postern/internal/watchdog"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -29,6 +30,9 @@ import (
 
 // Sockets is the Transport to a cluster of real processes.
 type Sockets struct {
+	// IsBesideProgram is true if the run has the user's program, so that the load's requests must be no hits.
+	IsBesideProgram bool
+
 	Record  *history.Recorder
 	Members func() []Member
 	Roots   *x509.CertPool
@@ -106,7 +110,7 @@ func (s *Sockets) Get(ctx context.Context, r EdgeRequest) (*http.Response, []byt
 		return nil, nil, err
 	}
 	// The agent keeps the edges from reporting this request as one of the user's.
-	req.Header.Set("User-Agent", UserAgent(s.Record))
+	s.Identify(req)
 	maps.Copy(req.Header, r.Header)
 	resp, err := s.transportFor(ctx, r).RoundTrip(req)
 	if err != nil {
@@ -149,4 +153,12 @@ func (s *Sockets) Wait(ctx context.Context, node Member, kinds []string) (uint64
 		err = fmt.Errorf("%s has version %d, not %d: %w", p.GetId(), p.GetVersion(), last.GetIndex(), err)
 	}
 	return 0, err
+}
+
+// Identify marks a request as one of the load's.
+func (s *Sockets) Identify(req *http.Request) {
+	req.Header.Set("User-Agent", UserAgent(s.Record))
+	if s.IsBesideProgram {
+		req.Header.Set(requestfeed.UncountedHeader, "true")
+	}
 }

@@ -2,6 +2,7 @@ package measure
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -83,6 +84,32 @@ func (s Summary) MissedSteps() (names []string) {
 		}
 	}
 	return names
+}
+
+// maxMissChance is the highest probability with which a program that shows no effect may have missed a fault.
+const maxMissChance = 0.01
+
+// UncertainSteps names the steps whose faults the user's program may have missed by chance, although they have hits. The hits
+// of a link or of DNS include those of the built-in load, because a packet does not say who has sent it.
+func (s Summary) UncertainSteps() (names []string) {
+	for _, e := range s.Effects {
+		f, _ := fault.Parse(e.Fault)
+		hasLoad := len(e.Services) > 1
+		if !e.hasProgram() || !hasLoad || !f.IsPartial() || f.Kind != fault.DNS && !f.IsOnClientLink() {
+			continue
+		}
+		own := e.Services[0]
+		missChance := math.Pow(1-f.Percent/100, float64(own.Periods[experiment.PeriodDuring].Requests))
+		if own.damage.failed+own.damage.slow == 0 && missChance > maxMissChance {
+			names = append(names, e.Step)
+		}
+	}
+	return names
+}
+
+// IsProgramUntimed reports whether the user's program has printed results without their durations.
+func (s Summary) IsProgramUntimed() bool {
+	return slices.ContainsFunc(s.Effects, func(e Effect) bool { return e.hasProgram() && e.Services[0].damage.isUntimed })
 }
 
 func (e Effect) hasProgram() bool { return len(e.Services) > 0 && e.Services[0].IsAtClient }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/history"
 )
 
@@ -76,5 +77,31 @@ func TestProgramThatNeverRecovers(t *testing.T) {
 	s.Add(history.Line{Kind: history.ClientEnd, Call: 5_060_000, Return: 13e6})
 	if got := s.Summary([]Step{step(5, 10)}).Effects[0].Services[0].Recovery.String(); got != "not within 8s" {
 		t.Errorf("got %q, want the whole time for which the run has watched", got)
+	}
+}
+
+func TestStepsThatAProgramMayHaveMissed(t *testing.T) {
+	for _, c := range []struct {
+		fault            string
+		requests, failed int
+		hasLoad, want    bool
+	}{
+		{"links clients edges reset 4%", 3, 0, true, true},
+		{"dns all servfail 4%", 3, 0, true, true},
+		{"links clients edges reset 4%", 3, 1, true, false},
+		{"links clients edges reset 4%", 200, 0, true, false},
+		{"links clients edges reset 4%", 3, 0, false, false},
+		{"links clients edges delay 1ms", 3, 0, true, false},
+		{"api all status 503 4%", 3, 0, true, false},
+	} {
+		own := ServiceEffect{IsAtClient: true, Periods: map[experiment.Period]Figures{experiment.PeriodDuring: {Requests: c.requests}}}
+		own.damage.failed = c.failed
+		effect := Effect{Fault: c.fault, Services: []ServiceEffect{own}}
+		if c.hasLoad {
+			effect.Services = append(effect.Services, ServiceEffect{})
+		}
+		if got := len(Summary{Effects: []Effect{effect}}.UncertainSteps()) > 0; got != c.want {
+			t.Errorf("%+v: got %t", c, got)
+		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 // WriteSeries writes the page of a series, which links to the report of each run.
 func WriteSeries(w io.Writer, s *series.Summary, command string) error {
 	var charts []template.HTML
-	for _, row := range s.ShownRows() {
+	for _, row := range s.ChartedRows() {
 		charts = append(charts, embedded(s.Chart(row)))
 	}
 	return pageTemplates().ExecuteTemplate(w, "series", struct {

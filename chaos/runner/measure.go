@@ -84,7 +84,7 @@ func (r *execution) measureRequests(
 	return all, nil
 }
 
-var errUntimed = inconclusiveError{errors.New("your program states no latencies; let it print lines such as `ok 12ms`")}
+var errUntimed = inconclusiveError{errors.New(calls.UntimedAdvice)}
 
 var errTooFewRequests = inconclusiveError{errors.New("the period had too few requests; lengthen the fault and the pauses, or raise --rate")}
 

@@ -116,6 +116,9 @@ func (s *Summary) compare(baseline *Series, named string, maxWorse *float64) {
 				d.Limit = new(d.limitAt(*maxWorse))
 				d.isExcused = i > 0 && d.Interval != nil && d.Interval.Low > math.Abs(d.Baseline)**maxWorse/100
 				s.checkLimit(gate, d, *maxWorse, isRequired, row.Name == named)
+				if gate.Status == evidence.Failed {
+					s.failedFigure = cmp.Or(s.failedFigure, row.Name)
+				}
 			}
 			s.Differences = append(s.Differences, d)
 		}

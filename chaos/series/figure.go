@@ -288,7 +288,9 @@ func figuresOf(e *experiment.Experiment) (figures []Figure) {
 	for _, s := range measure.Services {
 		add(Milliseconds, s.Group+" recovery")
 		add(Percent, s.Group+" errors during", s.Group+" errors after")
-		add(Milliseconds, s.Group+" p50 during", s.Group+" p50 after", s.Group+" max during")
+		for _, name := range []string{" p50 during", " p50 after", " max during"} {
+			figures = append(figures, Figure{Name: s.Group + name, Unit: Milliseconds, IsLatency: true, group: s.Group})
+		}
 	}
 	add(Milliseconds, "edges staleness during", "dns staleness during")
 	add(PerSecond, "own rate during", "own rate after")

@@ -329,3 +329,16 @@ func TestFirstFailuresAreNoChance(t *testing.T) {
 		}
 	}
 }
+
+func TestChartShowsTheFailedFigure(t *testing.T) {
+	worse := runsOf(probe.at(50), latency.at(900)).SummarizeAgainst(runsOf(probe.at(100), latency.at(10)), "", new(25.0))
+	missed := runsOf(probe.at(50), latency.at(900))
+	outcome := verdict.Outcome{Probes: []verdict.Probe{{Name: "latency < 1ms", Figure: latency.Name, Result: verdict.Deviated}}}
+	missed.Runs[0].failedFigure = NewRun(outcome, measure.Summary{}).failedFigure
+	missed.Runs[0].Status = evidence.Failed
+	for _, s := range []*Summary{worse, missed.Summarize("")} {
+		if rows := s.ChartedRows(); len(rows) != 2 || rows[0].Name != latency.Name {
+			t.Errorf("%s: the charts show %v", s.Sentence, rows)
+		}
+	}
+}

@@ -48,6 +48,8 @@ type Run struct {
 	doubts   []evidence.Doubt
 	failures measure.Failures
 	isAnswer bool
+	// failedFigure is the figure of the first probe or threshold that has deviated, or "".
+	failedFigure string
 }
 
 // NewRun returns the result of a run, without its value, its seed and its report.
@@ -56,6 +58,9 @@ func NewRun(outcome verdict.Outcome, summary measure.Summary) Run {
 	run.failures = summary.Failures
 	run.isAnswer = outcome.IsAnswer
 	run.doubts = outcome.Evidence.Doubts
+	if i := slices.IndexFunc(outcome.Probes, func(p verdict.Probe) bool { return p.Result == verdict.Deviated }); i >= 0 {
+		run.failedFigure = cmp.Or(outcome.Probes[i].Figure, outcome.Probes[i].Name)
+	}
 	if run.Status != evidence.Observed {
 		run.Why = outcome.Sentence
 	}

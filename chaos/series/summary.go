@@ -22,7 +22,7 @@ type Summary struct {
 	Warning string `json:"warning,omitempty"`
 	// FirstFailure is the first value at which a run has failed, or nil.
 	FirstFailure *string `json:"first_failure"`
-	// Rows begins with the main figure, which the chart shows.
+	// Rows begins with the main figure.
 	Rows        []Row           `json:"figures"`
 	Differences []Difference    `json:"differences,omitempty"`
 	Evidence    evidence.Result `json:"evidence"`
@@ -31,6 +31,8 @@ type Summary struct {
 
 	// baseline is nil unless the runs are compared with earlier ones.
 	baseline *Series
+	// failedFigure names the figure that has failed the series, or is "".
+	failedFigure string
 }
 
 // Row summarizes one figure.
@@ -189,6 +191,7 @@ func (s *Summary) judgeRuns() {
 	switch failed, open := first(evidence.Failed), first(evidence.Missing); {
 	case failed >= 0:
 		s.FirstFailure = &s.Runs[failed].Value
+		s.failedFigure = s.Runs[failed].failedFigure
 		s.Sentence = describe(s.Runs[failed], "failed")
 		if s.Varied != "" {
 			s.Sentence = "The experiment first fails at " + s.Label(*s.FirstFailure) + ", where " + s.Sentence

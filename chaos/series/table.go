@@ -21,6 +21,15 @@ func (s *Summary) ShownRows() (rows []Row) {
 	return rows
 }
 
+// ChartedRows is like ShownRows, but begins with the figure that has failed the series, if there is one.
+func (s *Summary) ChartedRows() []Row {
+	hasFailed := func(row Row) bool { return row.Name == s.failedFigure }
+	if i := slices.IndexFunc(s.Rows, hasFailed); i >= 0 {
+		return slices.Concat(s.Rows[i:i+1], slices.DeleteFunc(s.ShownRows(), hasFailed))
+	}
+	return s.ShownRows()
+}
+
 // Table formats the figures for the terminal and the report, with a heading and a column for each value.
 func (s *Summary) Table() [][]string {
 	heading := []string{"median (min to max)"}

@@ -23,6 +23,7 @@ type Threshold struct {
 	limit  float64
 	// isFloor is true for > and >=, and allowsLimit for <= and >=.
 	isFloor, allowsLimit bool
+	isOwnLatency         bool
 }
 
 // ParseThreshold reads a threshold on one of the figures that an experiment can have.
@@ -39,6 +40,7 @@ func ParseThreshold(text string, e *experiment.Experiment) (Threshold, error) {
 	if i < 0 {
 		return t, fmt.Errorf("the figure %q must be one of: %s", t.Figure, strings.Join(FigureNames(e), ", "))
 	}
+	t.isOwnLatency = figures[i].IsLatency && figures[i].group == calls.Own
 	var err error
 	if t.limit, err = figures[i].Unit.parse(strings.ReplaceAll(limit, " ", "")); err != nil {
 		return t, err
@@ -83,15 +85,19 @@ func JudgeOf(thresholds []Threshold) verdict.ThresholdJudge {
 	return func(probes []verdict.Probe, summary measure.Summary) (judged []verdict.Threshold) {
 		readings := readingsOf(probes, summary)
 		for _, t := range thresholds {
-			judged = append(judged, t.judge(readings))
+			judged = append(judged, t.judge(readings, summary.IsProgramUntimed()))
 		}
 		return judged
 	}
 }
 
-func (t Threshold) judge(readings []Reading) verdict.Threshold {
-	judged := verdict.Threshold{Probe: verdict.Probe{Name: t.text, Result: verdict.NotChecked}}
+func (t Threshold) judge(readings []Reading, isProgramUntimed bool) verdict.Threshold {
+	judged := verdict.Threshold{Probe: verdict.Probe{Name: t.text, Figure: t.Figure, Result: verdict.NotChecked}}
 	i := slices.IndexFunc(readings, func(r Reading) bool { return r.Name == t.Figure })
+	if i < 0 && isProgramUntimed && t.isOwnLatency {
+		judged.Observed = calls.UntimedAdvice
+		return judged
+	}
 	if i < 0 {
 		judged.Observed = fmt.Sprintf("the run has not measured %q; it had too few such requests, or they missed the fault", t.Figure)
 		return judged

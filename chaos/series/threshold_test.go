@@ -42,7 +42,7 @@ func TestOnlySomeThresholdsExcuseFailures(t *testing.T) {
 		{Unit: PerSecond, group: "own"}:                     false,
 		{Unit: Percent, group: "edges"}:                     false,
 	} {
-		if got := (Threshold{}).judge([]Reading{{Figure: figure}}).JudgesOwnFailures; got != want {
+		if got := (Threshold{}).judge([]Reading{{Figure: figure}}, false).JudgesOwnFailures; got != want {
 			t.Errorf("%+v: got %t, want %t", figure, got, want)
 		}
 	}
@@ -80,8 +80,17 @@ func TestThresholdResults(t *testing.T) {
 		"dns errors during < 1%":   verdict.NotChecked,
 	} {
 		threshold, err := ParseThreshold(text, &experiment.Experiment{})
-		if got := threshold.judge(readings); err != nil || got.Result != want {
+		if got := threshold.judge(readings, false); err != nil || got.Result != want {
 			t.Errorf("%q: got %s (%s) and the error %v, want %s", text, got.Result, got.Observed, err, want)
+		}
+	}
+}
+
+func TestLatencyOfAnUntimedProgram(t *testing.T) {
+	for text, want := range map[string]bool{"own p50 during < 1s": true, "own errors during < 1%": false, "edges p50 during < 1s": false} {
+		threshold, err := ParseThreshold(text, &experiment.Experiment{})
+		if got := threshold.judge(nil, true).Observed; err != nil || strings.Contains(got, "ok 12ms") != want {
+			t.Errorf("%s: got %q and %v", text, got, err)
 		}
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/posternhq/postern/internal/pattern"
 )
 
 // Result is what a line of a persistent program says about a request.
@@ -17,11 +19,18 @@ type Result struct {
 	Took *time.Duration
 }
 
+// plainFailure matches a line that is evidently meant as a failure, so that its error needs no lesson about the format.
+var plainFailure = pattern.Lazy(`(?i)\b(err|fail|timeout|timed out|(000|[345]\d\d)(\s|:|$))`)
+
 // parseLine reads a line. The request has succeeded if the first word is ok or a 2xx status. The first later word with a
 // unit of time is its duration.
 func parseLine(line string) (r Result) {
 	words := strings.Fields(strings.TrimPrefix(line, "\ufeff"))
-	if len(words) == 0 || !meansSuccess(words[0]) {
+	switch {
+	case len(words) > 0 && meansSuccess(words[0]):
+	case plainFailure().MatchString(line):
+		r.Err = fmt.Errorf("the command printed %.200q", strings.TrimSpace(line))
+	default:
 		r.Err = fmt.Errorf("the command printed %.200q, which begins with neither ok nor a 2xx status", strings.TrimSpace(line))
 	}
 	for i := 1; i < len(words) && r.Took == nil; i++ {
@@ -55,29 +64,42 @@ var (
 	errExited   = errors.New("the command has exited")
 )
 
-// lineWriter reports each line that it receives.
-type lineWriter struct {
-	report func(Result)
+// lineSplitter reports each line that it receives.
+type lineSplitter struct {
+	report func(line string)
+	line   []byte
+}
+
+func (w *lineSplitter) Write(p []byte) (int, error) {
+	for part := range bytes.Lines(p) {
+		w.line = append(w.line, part[:min(len(part), maxLineBytes-len(w.line))]...)
+		if part[len(part)-1] == '\n' {
+			w.report(string(w.line))
+			w.line = w.line[:0]
+		}
+	}
+	return len(p), nil
+}
+
+// resultWriter is the standard output of a persistent program.
+type resultWriter struct {
+	lineSplitter
 	// abort ends the program.
 	abort    context.CancelCauseFunc
 	hasBegun bool
-	line     []byte
 }
 
-func (w *lineWriter) Write(p []byte) (int, error) {
+func newResultWriter(report func(Result), abort context.CancelCauseFunc) *resultWriter {
+	return &resultWriter{lineSplitter: lineSplitter{report: func(line string) { report(parseLine(line)) }}, abort: abort}
+}
+
+func (w *resultWriter) Write(p []byte) (int, error) {
 	if !w.hasBegun && len(p) >= bufferedBytes && bytes.Count(p, []byte("\n")) >= bufferedLines {
 		w.abort(errBuffered)
 		return 0, errBuffered
 	}
 	w.hasBegun = true
-	for part := range bytes.Lines(p) {
-		w.line = append(w.line, part[:min(len(part), maxLineBytes-len(w.line))]...)
-		if part[len(part)-1] == '\n' {
-			w.report(parseLine(string(w.line)))
-			w.line = w.line[:0]
-		}
-	}
-	return len(p), nil
+	return w.lineSplitter.Write(p)
 }
 
 // crashError is the exit of a persistent program with a code other than 0.
@@ -87,7 +109,13 @@ type crashError struct{ error }
 func (p *Program) Follow(ctx context.Context, report func(Result)) error {
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
-	err := p.execute(ctx, &lineWriter{report: report, abort: abort}, &p.stderr)
+	complain := func(line string) {
+		// A program may complain about the signal that ends it.
+		if ctx.Err() == nil {
+			p.complaints.add(line)
+		}
+	}
+	err := p.execute(ctx, newResultWriter(report, abort), &p.stderr, &lineSplitter{report: complain})
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)

@@ -154,9 +154,12 @@ func (r *Recording) notePause(next Result) {
 	s.longestPause = max(s.longestPause, pause)
 }
 
-// Unreported returns a line of standard error that may describe a failed request for which the program has printed no result.
-// It returns "" if there is none.
-func (r *Recording) Unreported() string { return r.current().unreported }
+// Complaints returns the evidence of failures that the program has not reported.
+func (r *Recording) Complaints() Complaints {
+	found := r.program.complaints.result()
+	found.InPause = r.current().unreported
+	return found
+}
 
 // count completes the line of a request, and updates the state.
 func (r *Recording) count(l *history.Line, err error) {
@@ -198,6 +201,7 @@ func (r *Recording) AwaitHealth(ctx context.Context) error {
 		case s.exit != nil:
 			return r.ExitAsMistake()
 		case s.isHealthy():
+			r.program.complaints.watch()
 			return nil
 		case r.program.client.Persistent && time.Since(s.last) > r.timeout:
 			return r.newMistake(SilenceError(r.timeout), "print to standard output, "+flushAdvice+", or raise --timeout")

@@ -57,7 +57,8 @@ func FuzzOutput(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, first, second string) {
 		results := 0
-		w := &lineWriter{hasBegun: true, report: func(Result) { results++ }}
+		w := newResultWriter(func(Result) { results++ }, nil)
+		w.hasBegun = true
 		for _, part := range []string{first, second} {
 			if _, err := w.Write([]byte(part)); err != nil {
 				t.Fatal(err)
@@ -197,8 +198,38 @@ func TestUnreportedFailures(t *testing.T) {
 		r.state = state{first: began, successSince: began, last: began.Add(time.Minute), successes: 60, longestPause: time.Second}
 		fmt.Fprint(&r.program.stderr, c.stderr)
 		r.notePause(parseLine(c.next))
-		if got := r.Unreported(); got != c.want {
+		if got := r.Complaints().InPause; got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestComplaints(t *testing.T) {
+	const greeting, routine = "Picked up JAVA_TOOL_OPTIONS: -Dport=8080", "12:00:01,503 sent request 7"
+	for line, want := range map[string]Complaints{
+		greeting:                      {},
+		"":                            {},
+		"12:00:02,014 sent request 8": {New: "12:00:02,014 sent request 8"},
+		"connection refused":          {New: "connection refused", Unusual: "connection refused"},
+	} {
+		f := &complaintFinder{usual: map[string]bool{}}
+		f.add(greeting)
+		f.add(routine)
+		f.watch()
+		f.add(line + "\n")
+		if got := f.result(); got != want {
+			t.Errorf("%q: got %+v, want %+v", line, got, want)
+		}
+	}
+}
+
+func TestOnlyOddLinesGetALessonAboutTheFormat(t *testing.T) {
+	for line, want := range map[string]bool{
+		"503 12ms": false, "HTTP 429": false, "error: refused": false, "FAILED": false, "000": false,
+		"INFO checkpoint saved": true, "done 503ms": true, "": true,
+	} {
+		if got := strings.Contains(parseLine(line).Err.Error(), "neither ok nor"); got != want {
+			t.Errorf("%q: the error explains the format = %t, want %t", line, got, want)
 		}
 	}
 }

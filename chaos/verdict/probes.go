@@ -34,7 +34,9 @@ type Probe struct {
 	// better, and its readings agree.
 	Spread         *measure.Spread `json:"spread,omitempty"`
 	MayFallBeWorse bool            `json:"-"`
-	Run            *runner.Run     `json:"-"`
+	// Figure is set for a threshold, and names the figure that it limits.
+	Figure string      `json:"-"`
+	Run    *runner.Run `json:"-"`
 }
 
 // probeRuns holds the runs of one probe.

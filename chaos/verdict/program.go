@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -18,16 +19,16 @@ import (
 type Program struct {
 	// Exit is nil unless the program has ended by itself.
 	Exit *userprogram.Exit
-	// Unreported is the result of userprogram.Recording.Unreported.
-	Unreported string
+	// Complaints describes the program's standard error.
+	Complaints userprogram.Complaints
 	// AtEdges is what the edges have seen meanwhile.
 	AtEdges *usertraffic.Coverage
-	// MissedSteps is the result of measure.Summary.MissedSteps.
-	MissedSteps []string
+	// MissedSteps and UncertainSteps are the results of those methods of measure.Summary.
+	MissedSteps, UncertainSteps []string
 }
 
 // judge is like judgeTraffic.
-func (p *Program) judge(e *experiment.Experiment, j *runner.Journal) (judged trafficVerdict) {
+func (p *Program) judge(e *experiment.Experiment, j *runner.Journal, cfg Config) (judged trafficVerdict) {
 	t := trafficAnalysis{journal: j, faults: faultsOf(j)}
 	for _, probe := range lastTrafficProbes(j) {
 		if why := t.whyProbeEarly(probe); why != "" && *probe.ToleranceMet {
@@ -38,8 +39,14 @@ func (p *Program) judge(e *experiment.Experiment, j *runner.Journal) (judged tra
 		judged.findings = append(judged.findings, Finding{Kind: "step", Name: name, Result: NotTested,
 			Why: "your program's connections led only to other edges; to make the fault certain, apply it to all edges, or use --edges 1"})
 	}
+	for _, name := range p.UncertainSteps {
+		if isGate(e, j, cfg) {
+			judged.findings = append(judged.findings, Finding{Kind: "step", Name: name, Result: NotTested,
+				Why: "your program sent too few requests to be sure to meet the fault, whose hits may all be the built-in load's; " +
+					"lengthen the fault, as with --for, or use --rate 0"})
+		}
+	}
 	for _, f := range t.faults {
-		// The built-in load calls APIs too, so the fault's hits prove nothing about the program.
 		if provider := f.step.PosternProvider(); provider != nil && provider.Fault.Kind == fault.API && p.AtEdges.Requests == 0 {
 			judged.findings = append(judged.findings, Finding{Kind: "step", Name: f.step.Name(), Result: NotTested,
 				Why: "no request of your program reached an API; pass it {{url}}, and check that it calls that URL"})
@@ -61,14 +68,28 @@ func (p *Program) judge(e *experiment.Experiment, j *runner.Journal) (judged tra
 	return judged
 }
 
-// addEvidence says where the edges contradict the program's results. A question makes no claim that could be doubted.
+// hasLimit reports whether a run has a check of its own, whether that comes from a file or from a flag.
+func hasLimit(e *experiment.Experiment, j *runner.Journal, cfg Config) bool {
+	return !e.IsQuestion || len(trafficProbes(j)) > 0 || len(cfg.Thresholds) > 0
+}
+
+// isGate reports whether the run's figures decide an exit code. Any other run makes no claim that could be doubted.
+func isGate(e *experiment.Experiment, j *runner.Journal, cfg Config) bool {
+	return hasLimit(e, j, cfg) || cfg.IsCompared
+}
+
+// kindsOfFaults returns the kind of each fault of a run. The kind is empty for the user's own actions.
+func kindsOfFaults(j *runner.Journal) (kinds []fault.Kind) {
+	for _, f := range faultsOf(j) {
+		kinds = append(kinds, cmp.Or(f.step.PosternProvider(), &experiment.Postern{}).Fault.Kind)
+	}
+	return kinds
+}
+
+// addEvidence says where the edges or the program's standard error contradict the program's results.
 func (p *Program) addEvidence(result *evidence.Result, e *experiment.Experiment, j *runner.Journal, cfg Config) {
 	reported := cfg.Traffic
-	isOfAWSCalls := func(f faultStep) bool {
-		provider := f.step.PosternProvider()
-		return provider != nil && provider.Fault.Kind == fault.Calls
-	}
-	if p.AtEdges.Requests == 0 && !slices.ContainsFunc(faultsOf(j), isOfAWSCalls) {
+	if p.AtEdges.Requests == 0 && !slices.Contains(kindsOfFaults(j), fault.Calls) {
 		result.Exclude("No request of your program reached an API at an edge.")
 	}
 	if p.AtEdges.Errors > 0 && reported.Errors == 0 {
@@ -76,20 +97,38 @@ func (p *Program) addEvidence(result *evidence.Result, e *experiment.Experiment,
 			"It has retried, or ignores errors, as curl does without -f.",
 			wording.Counted(p.AtEdges.Errors, "error"))
 	}
-	if p.Unreported != "" {
-		const text = "Your program paused its results, and wrote %.100q to standard error, where no request is counted. " +
-			"Print failures to standard output. If it was retrying, state the request's whole duration, as in ok 5.2s."
-		if e.IsQuestion {
-			result.Exclude(text, p.Unreported)
+	if line := p.findComplaint(j, reported); line != "" {
+		text := fmt.Sprintf("Your program wrote %.100q to standard error, where no request is counted. ", line)
+		if e.Client.Persistent {
+			text += "Print failures to standard output, for example with 2>&1. If it has only retried, state each request's whole duration."
 		} else {
-			result.AddDoubt("failed-requests", text, p.Unreported)
+			text += "Let it exit with a code other than 0 after a failure. It may also have logged only a retry."
+		}
+		if isGate(e, j, cfg) {
+			result.AddDoubt("failed-requests", "%s", text)
+		} else {
+			result.Exclude("%s", text)
 		}
 	}
-	if e.IsQuestion && len(cfg.Thresholds) == 0 || len(j.Run) == 0 {
+	if !isGate(e, j, cfg) || len(j.Run) == 0 {
 		return
 	}
-	if !judgesOwnFailures(cfg.Thresholds) {
+	if hasLimit(e, j, cfg) && !judgesOwnFailures(cfg.Thresholds) {
 		addFailureDoubt(result, j, reported)
 	}
 	addCacheDoubts(result, faultsOf(j), p.AtEdges.Caches, judgedPeriod(j).To)
+}
+
+// findComplaint returns a line of standard error that may stand for a failure which the program has not reported, or "".
+func (p *Program) findComplaint(j *runner.Journal, reported *usertraffic.Coverage) string {
+	canActUnseen := func(kind fault.Kind) bool { return kind != fault.API && kind != fault.Backend }
+	mayFailUnseen := slices.ContainsFunc(kindsOfFaults(j), canActUnseen)
+	hasReported := len(j.Run) > 0 && slices.ContainsFunc(reported.Failures, judgedPeriod(j).Contains)
+	switch c := p.Complaints; {
+	case p.AtEdges.Errors > reported.Errors && c.New != "":
+		return cmp.Or(c.Unusual, c.New)
+	case mayFailUnseen && !hasReported && c.Unusual != "":
+		return c.Unusual
+	}
+	return p.Complaints.InPause
 }

@@ -174,6 +174,7 @@ func TestClientThatReportsItself(t *testing.T) {
 	}
 	elsewhere := reporting(Program{AtEdges: &coverage{}}, fine)
 	refused := Program{AtEdges: &coverage{Requests: 1, Errors: 1}}
+	routine := userprogram.Complaints{New: "request 8"}
 	throttle := inject("a", "fault: calls ec2 throttle").pausing(1, 4)
 	method := steps{timed, own}
 	checkStories(t, map[string]story{
@@ -194,7 +195,16 @@ func TestClientThatReportsItself(t *testing.T) {
 		"ignored errors":      {more: client, method: method, cfg: reporting(refused, fine), says: "as curl does without -f"},
 		"reported errors":     {more: client, method: method, cfg: reporting(refused, failedAt(2)), omits: "scope"},
 		"errors on standard error": {
-			more: client, method: method, cfg: reporting(Program{Unreported: "timeout"}, fine), code: 2, says: "--accept failed-requests",
+			more: client, method: method, cfg: reporting(Program{Complaints: userprogram.Complaints{InPause: "timeout"}}, fine),
+			code: 2, says: "--accept failed-requests",
+		},
+		"a log beside errors": {
+			more: client, method: method, cfg: reporting(Program{Complaints: routine, AtEdges: refused.AtEdges}, fine),
+			code: 2, says: "--accept failed-requests",
+		},
+		"a log without errors": {more: client, method: method, cfg: reporting(Program{Complaints: routine}, fine)},
+		"a fault that it may have missed": {
+			more: client, method: method, cfg: reporting(Program{UncertainSteps: []string{"a"}}, fine), code: 2, says: "--rate 0",
 		},
 		"a fault of another edge": {more: client, method: method, cfg: reporting(Program{MissedSteps: []string{"a"}}, fine), code: 2,
 			says: "--edges 1 | own is not checked"},

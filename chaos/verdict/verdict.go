@@ -151,6 +151,8 @@ type Config struct {
 	// JudgeThresholds is set if the user has limited figures. The caller stores its result in Thresholds.
 	JudgeThresholds ThresholdJudge
 	Thresholds      []Threshold
+	// IsCompared is true if a gate compares the run's figures with a baseline.
+	IsCompared bool
 	// Accept names the doubts that do not make the run inconclusive.
 	Accept []string
 }
@@ -198,7 +200,7 @@ func ComputeOutcome(e *experiment.Experiment, j *runner.Journal, guarantees []ch
 	if complete {
 		findings, warnings := judgeFaultSteps(j, cfg.Drawn)
 		if cfg.Program != nil {
-			traffic = cfg.Program.judge(e, j)
+			traffic = cfg.Program.judge(e, j, cfg)
 		} else {
 			traffic = judgeTraffic(e, j, cfg.Traffic)
 		}

@@ -27,6 +27,8 @@ type Call struct {
 	IsEdgeOptimized bool
 	// IsLoad is true for the built-in load of an experiment, which must not use up the user's quotas or first calls.
 	IsLoad bool
+	// IsUncounted is the result of requestfeed.IsUncounted.
+	IsUncounted bool
 }
 
 // Injector holds a node's state of the faults. It is safe for concurrent use.
@@ -112,12 +114,16 @@ type Result struct {
 func (in *Injector) Meet(c Call, now time.Time) (result Result) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
+	tally := in.Tally
+	if c.IsUncounted {
+		tally = nil
+	}
 	for _, f := range in.current() {
 		if result.Refusal != nil && f.Effect != fault.Slow || !f.concerns(c) {
 			continue
 		}
 		// The rule of quotas selects every call, because a program that stays within them has been tested too.
-		effect := outage.List{f.rule}.Draw(in.Tally)
+		effect := outage.List{f.rule}.Draw(tally)
 		if effect.Fault == "" || f.Effect == fault.Quotas && f.quotas.take(c, now) {
 			continue
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/posternhq/postern/controlplane/service/dnschange"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dataplane/route/destination"
+	"github.com/posternhq/postern/internal/requestfeed"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -34,6 +35,10 @@ func (s Scope) API(name string) (*statev1.Record, error) {
 		if own := r.GetRestApi().GetName(); name == own || name == r.GetKey().GetRegion()+"/"+own {
 			found = append(found, r)
 		}
+	}
+	isOfLoad := func(r *statev1.Record) bool { return r.GetRestApi().GetTags().GetEntries()[requestfeed.LoadTag] != "" }
+	if own := slices.DeleteFunc(slices.Clone(found), isOfLoad); len(own) > 0 {
+		found = own
 	}
 	switch len(found) {
 	case 1:

@@ -5,14 +5,12 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/posternhq/postern/dataplane/compile"
 	"github.com/posternhq/postern/dataplane/listen"
 	"github.com/posternhq/postern/dataplane/mapping"
 	"github.com/posternhq/postern/internal/outage"
-	"github.com/posternhq/postern/internal/requestfeed"
 	"github.com/posternhq/postern/internal/sched"
 	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
 )
@@ -86,7 +84,7 @@ func sufferAPIOutages(e *Edge, q *request, r *http.Request) verdict {
 		return allowed
 	}
 	q.hasMetAPIOutages = true
-	effect := e.draw(outages, r)
+	effect := outages.DrawFor(r, e.cfg.Tally)
 	if effect.Delay > 0 {
 		q.out.held = &heldResponse{client: r.Context(), delay: effect.Delay, fault: effect.DelayedBy}
 		effect.Delay = 0
@@ -142,15 +140,7 @@ func (e *Edge) sufferOutages(q *request, r *http.Request, find outageFinder) ver
 	if len(outages) == 0 {
 		return allowed
 	}
-	return e.suffer(q, r, e.draw(outages, r), find)
-}
-
-// draw decides what outages do to a request. Postern's own clients leave the first N requests to the user's client.
-func (e *Edge) draw(outages outage.List, r *http.Request) outage.Effect {
-	if agent := r.UserAgent(); requestfeed.IsHealthCheck(agent) || strings.HasPrefix(agent, requestfeed.LoadAgent) {
-		outages = outages.WithoutFirst()
-	}
-	return outages.Draw(e.cfg.Tally)
+	return e.suffer(q, r, outages.DrawFor(r, e.cfg.Tally), find)
 }
 
 // suffer applies the effect of the outages that find has returned.

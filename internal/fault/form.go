@@ -155,7 +155,7 @@ const (
 	noLongResponse = "no edge received a longer response from this address; check the size, and the address in the API's integration"
 	noQuery        = "no query for such a name reached the name servers; check the spelling, and whether a cache answered instead"
 	noChange       = "no change of such a name was committed while it lasted; check the spelling, and make the change after this step"
-	noRequest      = "no request went through it; check that your client uses it while the fault lasts"
+	noRequest      = "no request of yours went through it; check that your client uses it while the fault lasts"
 	noAWSCall      = "no client made such a call; name your program after --, and check that it calls this cluster"
 	noExcess       = "no program of yours called API Gateway while it lasted; name that program after --"
 	noInterface    = "no endpoint got a network interface there while it lasted; " +
@@ -206,6 +206,10 @@ func (f Fault) ActsOnRequests() bool { return f.IsOnClientLink() || f.Kind == Ba
 func (f Fault) WhyNoHits() string {
 	if f.IsTotalOutage() {
 		return "no request or connection of the experiment depended on it; postern vpc why shows the resources on a request's path"
+	}
+	if f.IsPartial() && f.ActsOnRequests() && f.First == 0 {
+		return "it affects only a share, and may have missed all your requests by chance; " +
+			"to get hits, lengthen it, as with --for, send more requests, or raise the percentage"
 	}
 	if f.First > 0 && f.IsOutage() && f.Kind != Calls {
 		return noRequest + "; first N spares the built-in load and health checks"

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/posternhq/postern/internal/requestfeed"
 	"github.com/posternhq/postern/internal/sched"
 	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
 )
@@ -178,6 +179,18 @@ func (l List) Draw(tally *Tally) Effect {
 		}
 	}
 	return effect
+}
+
+// DrawFor is like Draw, for a request that may come from one of Postern's own clients. Those clients leave the first N
+// requests to the user's client.
+func (l List) DrawFor(r *http.Request, tally *Tally) Effect {
+	switch {
+	case requestfeed.IsUncounted(r):
+		return l.Draw(nil)
+	case strings.HasPrefix(r.UserAgent(), requestfeed.LoadAgent):
+		return l.WithoutFirst().Draw(tally)
+	}
+	return l.Draw(tally)
 }
 
 // Wait waits for the delay or, if the request is dropped, until ctx ends. It reports whether the request goes on.

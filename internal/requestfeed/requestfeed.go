@@ -29,6 +29,18 @@ const LoadAgent = "postern-chaos/"
 // calls check the guarantees.
 const MeasuredHeader = "X-Postern-Measured"
 
+// UncountedHeader marks the load's requests in a run with the user's program. They meet the faults, but are no hits, because
+// only that program's hits are evidence about it.
+const UncountedHeader = "X-Postern-Uncounted"
+
+// IsUncounted reports whether a request is no hit of the faults that it meets.
+func IsUncounted(r *http.Request) bool {
+	return IsHealthCheck(r.UserAgent()) || strings.HasPrefix(r.UserAgent(), LoadAgent) && r.Header.Get(UncountedHeader) != ""
+}
+
+// LoadTag is the key of a tag on the load's APIs, whose names must not hide those of the user's APIs.
+const LoadTag = "postern:load"
+
 // IsHealthCheck reports whether a User-Agent is that of a load balancer's or Route 53's health checks.
 func IsHealthCheck(agent string) bool {
 	return strings.HasPrefix(agent, "ELB-HealthChecker/") || strings.HasPrefix(agent, "Amazon-Route53-Health-Check-Service")

@@ -43,6 +43,8 @@ type onCluster struct {
 	drawn bool
 	// isControl is true for the runs of a series whose faults have no strength.
 	isControl bool
+	// isCompared is true for the runs of a series with --max-worse.
+	isCompared bool
 	// thresholds holds the parsed values of --threshold.
 	thresholds []series.Threshold
 	// actual describes the cluster of real processes, once the method cluster has returned.
@@ -62,7 +64,13 @@ func (c *onCluster) Validate() error {
 
 // verdictConfig returns the flags that decide how any kind of run is judged.
 func (c *onCluster) verdictConfig() verdict.Config {
-	return verdict.Config{Drawn: c.drawn, IsControl: c.isControl, Accept: c.Accept, JudgeThresholds: series.JudgeOf(c.thresholds)}
+	return verdict.Config{
+		Drawn:           c.drawn,
+		IsControl:       c.isControl,
+		IsCompared:      c.isCompared,
+		Accept:          c.Accept,
+		JudgeThresholds: series.JudgeOf(c.thresholds),
+	}
 }
 
 // usualRate is the default of --rate for a cluster of real processes.

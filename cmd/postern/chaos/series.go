@@ -109,6 +109,7 @@ func (c *runCmd) prepareVariants(ctx context.Context, g *cli.Globals, s *series.
 			return nil, err
 		}
 		variant.isControl = len(s.Values) > 1 && variant.experiment.HasOnlyPlacebos()
+		variant.isCompared = c.MaxWorse != nil
 		variants = append(variants, variant)
 		// Print the file's ignored parts only once.
 		g = withoutProgress(g)

@@ -36,6 +36,7 @@ func (g *Gateway) meetFaults(r *http.Request, c *callInfo, call callfault.Call) 
 	call.Account = g.accountOf(c)
 	call.Region = c.region
 	call.IsLoad = strings.HasPrefix(c.userAgent, requestfeed.LoadAgent)
+	call.IsUncounted = requestfeed.IsUncounted(r)
 	c.injected = g.callFaults.Meet(call, time.Now())
 	if c.injected.DroppedBy != "" {
 		g.dropDuring(r, c.injected.DroppedBy)

@@ -41,7 +41,7 @@ var otherDoubts = []manualEntry{
 	{"untraced-call", serverGates, "A program's call could not be followed to its end, or has no path on AWS."},
 	{"service-endpoint", serverGates, "A program's AWS call passes a VPC endpoint whose policy Postern does not apply to it."},
 	{"dns-profile", "staleness, chaos sweep", "The limit held under a fast DNS profile, but AWS's delays could exceed it."},
-	{"failed-requests", "staleness, chaos run", "Requests failed in the middle of a change, or without a probe that judges errors."},
+	{"failed-requests", "staleness, chaos run", "Requests failed in the middle of a change, without a probe that judges errors, or perhaps on standard error."},
 
 	{"dead-edge", "api bench", "An edge could not be reached, and the other edges took over its requests."},
 	{"not-from-api", "api bench", "Some responses came from a load balancer or another server instead of the API."},
