@@ -138,9 +138,11 @@ func TestPresignedForDays(t *testing.T) {
 		{3 * day, "604800", `{"mock":200}`},
 		{7*day - time.Hour, "604800", `{"mock":200}`},
 		{3 * day, "172800", `{"message":"Signature expired: `},
+		{4 * time.Minute, "", `{"mock":200}`},
+		{6 * time.Minute, "", `{"message":"Signature expired: `},
 		{time.Hour, "604801", `{"message":"X-Amz-Expires must be`},
 	} {
-		r, err := http.NewRequestWithContext(t.Context(), "GET", petsURL+"?X-Amz-Expires="+tt.expires, nil)
+		r, err := http.NewRequestWithContext(t.Context(), "GET", strings.TrimSuffix(petsURL+"?X-Amz-Expires="+tt.expires, "?X-Amz-Expires="), nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -180,7 +180,6 @@ func (v *Verifier) query(c *Claim, raw string) error {
 		{signature, "Signature"},
 		{c.signed, "SignedHeaders"},
 		{date, "Date"},
-		{expires, "Expires"},
 	} {
 		if len(part.text) == 0 {
 			missing += "AWS query-string parameters must include 'X-Amz-" + part.name + "'. "
@@ -192,12 +191,10 @@ func (v *Verifier) query(c *Claim, raw string) error {
 	if string(algorithm) != Algorithm {
 		return incomplete("Unsupported AWS 'algorithm': '%s'.", quoted(string(algorithm)))
 	}
-	n, err := strconv.ParseUint(string(expires), 10, 32)
-	if c.Expires = time.Duration(n) * time.Second; err != nil || n == 0 || c.Expires > MaxExpires {
-		return incomplete("X-Amz-Expires must be a number of seconds from 1 to %d: '%s'.",
-			int(MaxExpires/time.Second), quoted(string(expires)))
-	}
 	if err := c.credential(credential); err != nil {
+		return err
+	}
+	if err := c.lastFor(expires); err != nil {
 		return err
 	}
 	c.sign(signature)
@@ -294,6 +291,24 @@ func basicTime(b []byte) (time.Time, bool) {
 	}
 	t, err := time.Parse(timeLayout, string(b))
 	return t, err == nil
+}
+
+// lastFor reads X-Amz-Expires, which only S3 requires. Without it, API Gateway accepts a URL for as long as a signed header
+// (https://stackoverflow.com/a/66961500).
+func (c *Claim) lastFor(expires []byte) error {
+	if expires == nil && string(c.Service) != "s3" {
+		c.Expires = maxSkew
+		return nil
+	}
+	if len(expires) == 0 {
+		return incomplete("AWS query-string parameters must include 'X-Amz-Expires'. Re-examine the query-string parameters.")
+	}
+	n, err := strconv.ParseUint(string(expires), 10, 32)
+	if c.Expires = time.Duration(n) * time.Second; err != nil || n == 0 || c.Expires > MaxExpires {
+		return incomplete("X-Amz-Expires must be a number of seconds from 1 to %d: '%s'.",
+			int(MaxExpires/time.Second), quoted(string(expires)))
+	}
+	return nil
 }
 
 // CheckTime returns an error if the signature has expired, or if its time is in the
