@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/posternhq/postern/dataplane/http1"
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	"github.com/posternhq/postern/internal/netx"
 	elbv2v1 "github.com/posternhq/postern/proto/postern/elbv2/v1"
@@ -42,6 +43,8 @@ func (s *Server) serveHTTP(ctx context.Context, e *entrance, c client) {
 			if s.isRetired(c.socket) && r.Header.Get("Upgrade") == "" {
 				w.Header().Set("Connection", "close")
 			}
+			r, stopWatching := http1.WatchUnreadBody(r, c)
+			defer stopWatching()
 			arrived := &request{Request: r, entrance: now, client: c}
 			defer s.recordRequest(arrived)
 			if !r.ProtoAtLeast(1, 1) {

@@ -109,6 +109,10 @@ func waitAndCheckMinVersion(e *Edge, q *request, r *http.Request) verdict {
 		return v
 	}
 	v := e.awaitVersion(r.Context(), q)
+	// A simulated client has no server that could recover from the panic.
+	if r.Context().Err() != nil && e.cfg.Sched == nil {
+		panic(http.ErrAbortHandler)
+	}
 	// Policies and signatures must be checked against the time after the wait.
 	q.time = e.cfg.Now()
 	q.reason = ""

@@ -145,6 +145,10 @@ func (e *Edge) sufferOutages(q *request, r *http.Request, find outageFinder) ver
 
 // suffer applies the effect of the outages that find has returned.
 func (e *Edge) suffer(q *request, r *http.Request, effect outage.Effect, find outageFinder) verdict {
+	if effect.Dropped && q.api != nil {
+		// The request is lost. Behind a large body that nobody reads, the client's departure would never arrive.
+		_ = q.body.Discard()
+	}
 	if effect.Dropped {
 		isCause := func(o *outagev1.Outage) bool { return o.GetFault() == effect.Fault }
 		for began := time.Now(); len(find(q, e.Table()).Where(isCause)) > 0; {

@@ -28,6 +28,9 @@ func (e *Edge) verifyToken(q *request, r *http.Request) verdict {
 	answer, err := e.authorizers.Of(plan, cacheKey, q.authorizerCacheFreshness(), func() (*authorizer.Answer, error) {
 		return plan.Verify(context.WithoutCancel(r.Context()), e.issuers, pools, identity[0], q.time)
 	})
+	if r.Context().Err() != nil {
+		panic(http.ErrAbortHandler)
+	}
 	if q.method.Auth == policy.AuthJWT {
 		v = q.judgeJWT(answer, err)
 	} else {

@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"reflect"
+	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -292,12 +293,19 @@ func TestClientThatLeaves(t *testing.T) {
 		if r.URL.Path == "/fast" {
 			return
 		}
-		_, _ = io.Copy(io.Discard, r.Body)
+		if r.URL.Path != "/unread" {
+			_, _ = io.Copy(io.Discard, r.Body)
+		}
 		began <- struct{}{}
 		<-r.Context().Done()
 		ended <- r.Context().Err()
 	})
-	for _, request := range []string{"GET / HTTP/1.1\r\n" + host + "\r\n", "POST / HTTP/1.1\r\n" + host + "Content-Length: 5\r\n\r\nhello"} {
+	const rest = " HTTP/1.1\r\n" + host + "Content-Length: 5\r\n\r\nhello"
+	requests := []string{"GET / HTTP/1.1\r\n" + host + "\r\n", "POST /" + rest}
+	if runtime.GOOS == "linux" {
+		requests = append(requests, "POST /unread"+rest)
+	}
+	for _, request := range requests {
 		conn := dial(t, b.mixed)
 		if _, err := io.WriteString(conn, "GET /fast HTTP/1.1\r\n"+host+"\r\n"+request); err != nil {
 			t.Fatal(err)

@@ -1,6 +1,14 @@
 package http1
 
-import "time"
+import (
+	"context"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/sched"
+)
 
 // watchTime is how long a request may run before the server starts watching for the client to disconnect.
 // Most requests finish sooner and avoid the cost of watching: a goroutine that reads the connection and has
@@ -54,7 +62,14 @@ func (s *Server) slow(seen map[*conn]uint64) map[*conn]uint64 {
 func (c *conn) watch(turn uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.turn.Load() != turn || c.watched != nil || !c.handling || !c.body.read() {
+	if c.turn.Load() != turn || c.watched != nil || !c.handling {
+		return
+	}
+	if !c.body.read() {
+		// Only the handler may read the body, and it may never want to, so each check asks the socket instead.
+		if netx.HasPeerLeft(c.tls) {
+			c.cancel()
+		}
 		return
 	}
 	done := make(chan struct{})
@@ -67,4 +82,22 @@ func (c *conn) watch(turn uint64) {
 			c.cancel()
 		}
 	}()
+}
+
+// WatchUnreadBody does for a request of net/http what Server does for its own requests. net/http notices that an HTTP/1 client
+// has left only after the handler has read the body. The handler must serve the returned request, and then call stop.
+func WatchUnreadBody(r *http.Request, conn net.Conn) (watched *http.Request, stop func()) {
+	if r.ProtoMajor != 1 || r.ContentLength == 0 {
+		return r, func() {}
+	}
+	ctx, cancel := context.WithCancel(r.Context())
+	timer := time.AfterFunc(watchTime, func() {
+		for !netx.HasPeerLeft(conn) && sched.Sleep(ctx, watchTime) {
+		}
+		cancel()
+	})
+	return r.WithContext(ctx), func() {
+		timer.Stop()
+		cancel()
+	}
 }

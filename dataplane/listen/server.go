@@ -140,7 +140,7 @@ func New(cfg Config) (*Server, error) {
 	s.h2Conns = newHandover()
 	s.h2 = s.newHTTPServer()
 	s.plain = &http1.Server{
-		Handler:       s.http.Handler,
+		Handler:       http.HandlerFunc(s.handle),
 		ErrorLog:      s.http.ErrorLog,
 		HeaderTimeout: s.http.ReadHeaderTimeout,
 		ReadTimeout:   s.http.ReadTimeout,
@@ -152,7 +152,7 @@ func New(cfg Config) (*Server, error) {
 
 func (s *Server) newHTTPServer() *http.Server {
 	return &http.Server{
-		Handler:           http.HandlerFunc(s.handle),
+		Handler:           http.HandlerFunc(s.watchAndHandle),
 		ConnContext:       s.connContext,
 		ConnState:         s.count,
 		ReadHeaderTimeout: 10 * time.Second,
@@ -187,6 +187,13 @@ func (s *Server) register(reg prometheus.Registerer) error {
 		}
 	}
 	return nil
+}
+
+// watchAndHandle serves a request that net/http has read.
+func (s *Server) watchAndHandle(w http.ResponseWriter, r *http.Request) {
+	r, stop := http1.WatchUnreadBody(r, ConnectionOf(r.Context()).raw)
+	defer stop()
+	s.handle(w, r)
 }
 
 // handle serves a request and, while the server is draining, records the time of the response.
