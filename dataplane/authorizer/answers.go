@@ -45,7 +45,7 @@ const maxKept = 10_000
 // Of returns the answer for a caller. It calls ask unless a fresh answer is cached; concurrent calls for
 // the same caller share one call of ask.
 func (a *Answers) Of(p *Plan, identity []string, f Freshness, ask func() (*Answer, error)) (*Answer, error) {
-	if !p.isCached() {
+	if !p.IsCached() {
 		return ask()
 	}
 	key := keyOf(p, identity)
@@ -80,13 +80,14 @@ func (a *Answers) Of(p *Plan, identity []string, f Freshness, ask func() (*Answe
 // ErrAbandoned is the error of a call whose client has left. The other callers that wait for its answer then ask themselves.
 var ErrAbandoned = errors.New("the client has left")
 
-func (p *Plan) isCached() bool { return p.ttl > 0 }
+// IsCached reports whether the authorizer's answers are cached.
+func (p *Plan) IsCached() bool { return p.ttl > 0 }
 
 // Has reports whether Of would return a cached answer. It does not count as a use of that answer.
 func (a *Answers) Has(p *Plan, identity []string, f Freshness) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if !p.isCached() || a.kept == nil {
+	if !p.IsCached() || a.kept == nil {
 		return false
 	}
 	k, ok := a.kept.Peek(keyOf(p, identity))

@@ -142,14 +142,16 @@ func (e *Edge) callLambdaAuthorizer(q *request, r *http.Request, c *policy.Combi
 		if err != nil {
 			return nil, err
 		}
-		client, release := q.shared.authorizerCalls.begin(r.Context(), plan.Function)
-		defer release()
+		invoke := e.cfg.Backends.Invoke
+		if plan.IsCached() {
+			invoke = e.cfg.Backends.InvokeForCache
+		}
 		q.calledAuthorizer = true
 		asked := time.Now()
 		call := lambda.Call{ARN: plan.Function, Payload: event}
 		function := q.authorizerCallInput(r)
 		function.Tally = e.cfg.Tally
-		said, fault, err := e.cfg.Backends.Invoke(client, authorizer.Timeout, function, call)
+		said, fault, err := invoke(r.Context(), authorizer.Timeout, function, call)
 		q.authorizerLatency = time.Since(asked)
 		if fault == integration.Aborted {
 			return nil, authorizer.ErrAbandoned
@@ -187,7 +189,7 @@ func (e *Edge) callLambdaAuthorizer(q *request, r *http.Request, c *policy.Combi
 		q.authorizerFailedCheck = !allows()
 	}
 	switch {
-	case (err != nil || q.calledAuthorizer) && r.Context().Err() != nil:
+	case r.Context().Err() != nil:
 		panic(http.ErrAbortHandler)
 	case errors.Is(err, authorizer.ErrUnauthorized):
 		return unauthorized

@@ -20,8 +20,6 @@ type sharedResources struct {
 	unverified *fairshare.Limit
 	work       *fairshare.Queue
 	shortages  *fairshare.Reporter
-
-	authorizerCalls authorizerCalls
 }
 
 func newSharedResources(cfg *Config, logger *slog.Logger) (*sharedResources, error) {

@@ -2,20 +2,30 @@ package edge
 
 import (
 	"context"
+	"crypto/tls"
+	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"runtime"
+	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/iotest"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
-	"github.com/posternhq/postern/dataplane/listen"
-	"github.com/posternhq/postern/dataplane/vpce"
+	"github.com/posternhq/postern/internal/aws/lambda"
+	"github.com/posternhq/postern/internal/outage"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
+	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
+	"github.com/posternhq/postern/test/poll"
 )
 
 // hungServer calls arrived for each request, and responds to none. It closes left when its first client has left.
@@ -37,51 +47,184 @@ func withErrorLog(w *world) *world {
 	return w
 }
 
-// checkUnanswered serves a request that must be aborted, counted with 499, and logged with what it waited for.
-func checkUnanswered(t *testing.T, e *Edge, r *http.Request, awaited string) {
-	t.Helper()
-	defer func() {
-		if recover() != http.ErrAbortHandler || testutil.ToFloat64(e.metrics.requests.WithLabelValues("499")) != 1 {
-			t.Error("the request was not aborted, or not counted with 499")
-		}
-		logged := e.ReadLogs(&edgev1.LogQuery{ApiId: privateAPI, Stage: "prod"}).String()
-		if !strings.Contains(logged, "the client closed the connection before the "+awaited) {
-			t.Errorf("the log does not say that the client waited for the %s: %s", awaited, logged)
-		}
-	}()
-	e.ServeHTTP(httptest.NewRecorder(), r)
+// leaver is one way in which a client sends a request that it abandons.
+type leaver struct {
+	version         int
+	method, framing string
+	size            int
 }
 
-func TestCallWithoutAResponseIsNoSuccess(t *testing.T) {
-	for _, kind := range []string{"proxy", "stream", "template", "function"} {
-		t.Run(kind, func(t *testing.T) {
-			ctx, leave := context.WithCancel(listen.WithArrival(t.Context(), func() *vpce.Arrival { return viaA }))
-			url, _ := hungServer(t, leave)
-			w, _ := bodyWorld(url)
-			r := httptest.NewRequestWithContext(ctx, "POST", "https://"+privateHost+"/prod/"+kind, strings.NewReader("{}"))
-			checkUnanswered(t, withErrorLog(w).edge(t), r, "integration")
+// forEachLeaver runs a test for GETs and POSTs over both protocols. Each framing of HTTP/1.1 takes its own way through the edge.
+func forEachLeaver(t *testing.T, test func(*testing.T, leaver)) {
+	for _, c := range []leaver{
+		{1, "GET", "", 0},
+		{1, "POST", "", 10},
+		{1, "POST", "", 20_000},
+		{1, "POST", "chunks", 10},
+		{1, "POST", "continue", 10},
+		{2, "GET", "", 0},
+		{2, "POST", "", 10},
+	} {
+		t.Run(fmt.Sprint(c), func(t *testing.T) {
+			if c.version == 1 && c.size > 0 && runtime.GOOS != "linux" {
+				t.Skip("only Linux is known to report a close behind unread data")
+			}
+			test(t, c)
 		})
 	}
 }
 
-func TestBusyAuthorizerStopsWithItsClient(t *testing.T) {
-	for name, ttl := range map[string]int32{"uncached": 0, "cached": 300} {
-		t.Run(name, func(t *testing.T) {
-			ctx, leave := context.WithCancel(listen.WithArrival(t.Context(), func() *vpce.Arrival { return viaA }))
-			url, left := hungServer(t, leave)
-			e := guarded(withErrorLog(newWorld()), url, &apigatewayv1.Authorizer{
-				Type:                         new("TOKEN"),
-				IdentitySource:               new("method.request.header.Authorization"),
-				AuthorizerResultTtlInSeconds: &ttl,
-			}).edge(t)
-			for range usualProcesses {
-				e.shared.authorizerCalls.begin(ctx, pets)
+// abandon sends a request to the public API, and leaves once ready returns. The edge must then count the request with 499.
+// abandon returns the execution log.
+func (c leaver) abandon(t *testing.T, e *running, path string, header http.Header, ready func()) string {
+	t.Helper()
+	transport := &http.Transport{
+		ForceAttemptHTTP2:     c.version == 2,
+		ExpectContinueTimeout: time.Hour,
+		TLSClientConfig:       &tls.Config{RootCAs: e.pool, ServerName: publicHost},
+	}
+	defer transport.CloseIdleConnections()
+	ctx, leave := context.WithCancel(t.Context())
+	defer leave()
+	target := fmt.Sprintf("https://127.0.0.1:%d/prod/%s", e.port, path)
+	r, _ := http.NewRequestWithContext(ctx, c.method, target, strings.NewReader(strings.Repeat("1", c.size)))
+	r.Host = publicHost
+	maps.Copy(r.Header, header)
+	switch c.framing {
+	case "chunks":
+		r.ContentLength = -1
+	case "continue":
+		r.Header.Set("Expect", "100-continue")
+	}
+	go func() {
+		if res, err := transport.RoundTrip(r); err == nil {
+			res.Body.Close()
+		}
+	}()
+	ready()
+	leave()
+	poll.Until(t, "the request is counted with 499", func() bool { return testutil.ToFloat64(e.metrics.requests.WithLabelValues("499")) == 1 })
+	var logged string
+	poll.Until(t, "the request has ended", func() bool {
+		page := e.ReadLogs(&edgev1.LogQuery{ApiId: publicAPI, Stage: "prod"})
+		logged = page.String()
+		return len(page.GetRequests()) > 0 || path == ""
+	})
+	return logged
+}
+
+// forAnyMethod lets each route serve GETs and POSTs, and log its errors.
+func forAnyMethod(w *world) *world {
+	for _, s := range w.stages {
+		s.MethodSettings = map[string]*apigatewayv1.MethodSetting{"*/*": {LoggingLevel: new("ERROR")}}
+		s.Routes = slices.CompactFunc(s.Routes, func(a, b *edgev1.Route) bool { return a.GetPath() == b.GetPath() })
+		for _, route := range s.Routes {
+			route.HttpMethod = "ANY"
+		}
+	}
+	return w
+}
+
+func TestCallWithoutAResponseIsNoSuccess(t *testing.T) {
+	for _, kind := range []string{"proxy", "stream", "template", "function"} {
+		forEachLeaver(t, func(t *testing.T, c leaver) {
+			called := make(chan struct{})
+			url, _ := hungServer(t, func() { close(called) })
+			w, _ := bodyWorld(url)
+			logged := c.abandon(t, start(t, forAnyMethod(w), quiet), kind, nil, func() { <-called })
+			if !strings.Contains(logged, "the client closed the connection before the integration had responded") {
+				t.Errorf("%s: the log does not say that the client waited for the integration: %s", kind, logged)
 			}
-			r := httptest.NewRequestWithContext(ctx, "GET", "https://"+privateHost+"/prod/pets", nil)
-			r.Header.Set("Authorization", "token")
+		})
+	}
+}
+
+// guardedBy returns an edge whose method /pets has an authorizer.
+func guardedBy(t *testing.T, url string, ttl int32) *running {
+	return start(t, forAnyMethod(guarded(newWorld(), url, &apigatewayv1.Authorizer{
+		Type:                         new("TOKEN"),
+		IdentitySource:               new("method.request.header.Authorization"),
+		AuthorizerResultTtlInSeconds: &ttl,
+	})), quiet)
+}
+
+func TestBusyAuthorizerStopsWithItsClient(t *testing.T) {
+	for _, ttl := range []int32{0, 300} {
+		forEachLeaver(t, func(t *testing.T, c leaver) {
+			queued := make(chan struct{})
+			ended := make(chan struct{})
+			busy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				_, _ = io.Copy(io.Discard, r.Body)
+				if r.Header.Get(lambda.MustNotWaitHeader) != "" {
+					w.Header().Set(lambda.MustNotWaitHeader, "true")
+					w.WriteHeader(http.StatusTooManyRequests)
+					return
+				}
+				close(queued)
+				<-r.Context().Done()
+				close(ended)
+			}))
+			t.Cleanup(busy.Close)
+			e := guardedBy(t, busy.URL, ttl)
 			e.cfg.OnCall = func(Call) { t.Error("the call has run until its timeout") }
-			checkUnanswered(t, e, r, "authorizer")
-			<-left
+			logged := c.abandon(t, e, "pets", http.Header{"Authorization": {"token"}}, func() { <-queued })
+			if !strings.Contains(logged, "the client closed the connection before the authorizer") {
+				t.Errorf("the log does not say that the client waited for the authorizer: %s", logged)
+			}
+			<-ended
+		})
+	}
+}
+
+// However many calls of a cached authorizer run at once, each outlives its client, so that the client's retry needs no call.
+func TestRunningAuthorizerCallsServeTheRetries(t *testing.T) {
+	const users = 25
+	var calls atomic.Int64
+	respond := make(chan struct{})
+	slow := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		calls.Add(1)
+		<-respond
+		_, _ = io.WriteString(w, `{"principalId": "a", "policyDocument": `+document("Allow", "")+`}`)
+	}))
+	t.Cleanup(slow.Close)
+	e := guardedBy(t, slow.URL, 300)
+	callAll := func(ctx context.Context, want int) (wait func()) {
+		var clients sync.WaitGroup
+		for user := range users {
+			clients.Go(func() {
+				defer func() { _ = recover() }()
+				r := httptest.NewRequestWithContext(ctx, "GET", "https://"+privateHost+"/prod/pets", nil)
+				r.Header.Set("Authorization", fmt.Sprint(user))
+				if got := serveFrom(e.Edge, viaA, r); got.Code != want {
+					t.Errorf("got %d %s, want %d", got.Code, got.Body, want)
+				}
+			})
+		}
+		return clients.Wait
+	}
+	ctx, leave := context.WithCancel(t.Context())
+	wait := callAll(ctx, statusNoResponse)
+	poll.Until(t, "all calls run", func() bool { return calls.Load() == users })
+	leave()
+	close(respond)
+	wait()
+	callAll(t.Context(), http.StatusOK)()
+	if calls.Load() != users {
+		t.Errorf("%d users caused %d calls", users, calls.Load())
+	}
+}
+
+func TestClientLeavesAnOutage(t *testing.T) {
+	for _, delay := range []time.Duration{0, time.Hour} {
+		forEachLeaver(t, func(t *testing.T, c leaver) {
+			w := forAnyMethod(newWorld())
+			w.outages = []*outagev1.Outage{{Api: publicAPI, Share: 1, DelayNanos: int64(delay)}}
+			tally := outage.NewTally("", func() outage.List { return w.outages })
+			e := start(t, w, func(cfg *Config) {
+				quiet(cfg)
+				cfg.Tally = tally
+			})
+			c.abandon(t, e, "", nil, func() { poll.Until(t, "the request is hit", func() bool { return tally.Find("", 0).Hits() == 1 }) })
 		})
 	}
 }

@@ -25,11 +25,32 @@ func (p *Pool) Invoke(client context.Context, timeout time.Duration, f Function,
 		return lambda.Answer{}, fault, err
 	}
 	defer res.Body.Close()
+	if call.MustNotWait && res.Header.Get(lambda.MustNotWaitHeader) != "" {
+		// Reading the rest keeps the connection open.
+		_, _ = lambda.Read(res)
+		return lambda.Answer{}, Misconfigured, lambda.ErrBusy
+	}
 	answer, err := lambda.Read(res)
 	if err != nil {
 		fault, err = functionFailure(client, ctx, err)
 	}
 	return answer, fault, err
+}
+
+// InvokeForCache is like Invoke, for a result that serves the client's retry. A call that gets a process at once outlives
+// its client, because ending it would save no work. A call that must wait ends with its client, so that a busy function works
+// only for clients that still wait.
+func (p *Pool) InvokeForCache(client context.Context, timeout time.Duration, f Function, call lambda.Call) (lambda.Answer, Fault, error) {
+	began := time.Now()
+	call.MustNotWait = true
+	answer, fault, err := p.Invoke(context.WithoutCancel(client), timeout, f, call)
+	if !errors.Is(err, lambda.ErrBusy) {
+		return answer, fault, err
+	}
+	call.MustNotWait = false
+	// The first attempt has met the outages.
+	f.Outages = nil
+	return p.Invoke(client, timeout-time.Since(began), f, call)
 }
 
 // functionFailure returns the Fault for an error of reading a function's result.
@@ -69,7 +90,7 @@ func (p *Pool) startInvocation(client, ctx context.Context, f *Function, call la
 	if err != nil {
 		return nil, Misconfigured, err
 	}
-	endTurn, err := at.Turn(ctx)
+	endTurn, err := at.Turn(ctx, call.MustNotWait)
 	if err != nil {
 		fault, err := failure(client, ctx, err)
 		return nil, fault, err

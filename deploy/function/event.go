@@ -26,9 +26,9 @@ type event struct {
 	initDuration time.Duration
 	// workBefore is the work that the process had done when it got the event, or nil.
 	workBefore *Work
-	// place is the event's position in the queue, and wasOldest is true if it left the queue as its oldest event. Host.mu guards both.
-	place     fairshare.Place
-	wasOldest bool
+	// place is the event's position in the queue, and waited the result of leaving it. Host.mu guards both.
+	place  fairshare.Place
+	waited time.Duration
 	// onResult is called when the event has its result.
 	onResult func()
 }

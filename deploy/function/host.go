@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/fairshare"
 )
 
@@ -85,6 +86,8 @@ type Call struct {
 	ClientContext string
 	// Tail requests the last part of the function's output during this call.
 	Tail bool
+	// MustNotWait makes the call fail with lambda.ErrBusy if it would have to wait for another call.
+	MustNotWait bool
 	// Output, if set, receives the function's response while it is produced, in place of Result.Payload. It may
 	// still be written to after Invoke has returned.
 	Output io.Writer
@@ -178,8 +181,8 @@ func (h *Host) Invoke(ctx context.Context, c Call) (Result, error) {
 		defer h.mu.Unlock()
 		if h.queue.Leave(e.place) {
 			e.deliverResult(Result{})
-		} else if e.wasOldest {
-			h.queue.NoteWaste(h.concurrency)
+		} else {
+			h.queue.NoteWaste(e.waited)
 		}
 		return Result{}, ctx.Err()
 	}
@@ -217,6 +220,10 @@ func (h *Host) enqueue(e *event) error {
 	if h.closed {
 		return ErrClosed
 	}
+	available := len(h.idle) + h.countStarting() + max(h.concurrency-len(h.running), 0)
+	if e.MustNotWait && h.queue.Len() >= available {
+		return lambda.ErrBusy
+	}
 	h.pending.Add(1)
 	e.onResult = func() { h.pending.Add(-1) }
 	// Take the most recently used process, so that the others can time out.
@@ -238,13 +245,13 @@ func (h *Host) enqueue(e *event) error {
 
 // dequeue removes and returns the event whose turn it is. The queue must not be empty, and h.mu is held.
 func (h *Host) dequeue() *event {
-	e, isOldest := h.queue.Next()
+	e, waited := h.queue.Next()
 	if e == nil {
 		e = h.async[0]
 		h.async[0] = nil
 		h.async = h.async[1:]
 	}
-	e.wasOldest = isOldest
+	e.waited = waited
 	return e
 }
 

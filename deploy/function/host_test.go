@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -14,6 +15,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/posternhq/postern/internal/aws/lambda"
@@ -379,23 +381,25 @@ func TestBusyFunction(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	start(t.Context(), "first")
 	impatient, giveUp := context.WithCancel(t.Context())
-	start(impatient, "first")
-	start(t.Context(), "old")
-	start(t.Context(), "new")
-	poll.Until(t, "the first event runs", func() bool {
+	start(impatient, "abandoned")
+	start(t.Context(), "last")
+	if _, err := h.Invoke(t.Context(), Call{MustNotWait: true}); !errors.Is(err, lambda.ErrBusy) {
+		t.Errorf("a call that must not wait got %v", err)
+	}
+	finish("first")
+	got := []string{<-results}
+	poll.Until(t, "the second event runs", func() bool {
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		return h.queue.Len() == 2
+		return h.queue.Len() == 1
 	})
 	giveUp()
-	got := []string{<-results}
-	for _, name := range []string{"new", "first"} {
-		finish(name)
-	}
 	got = append(got, <-results)
-	finish("old")
-	if got = append(got, <-results); !slices.Equal(got, []string{"gave up", "new", "old"}) {
+	finish("abandoned")
+	finish("last")
+	if got = append(got, <-results); !slices.Equal(got, []string{"first", "gave up", "last"}) {
 		t.Errorf("got the results %q", got)
 	}
 	if text, err := os.ReadFile(log.Name()); strings.Count(string(text), "limited to 1; raise --concurrency") != 1 {
@@ -403,23 +407,66 @@ func TestBusyFunction(t *testing.T) {
 	}
 }
 
-func TestAsynchronousEventsKeepTheirOrder(t *testing.T) {
-	h := New(Config{})
-	// No process starts, so all events wait.
-	h.concurrency = 0
-	for _, name := range []string{"first", "old", "new", "caller"} {
-		e := newEvent(Call{ARN: name})
-		e.async = name == "old" || name == "new"
-		if err := h.enqueue(e); err != nil {
+// Callers that give up during their turns let newer callers go first, but asynchronous events keep their order.
+func TestOrderAfterAbandonedCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := New(Config{})
+		// No process starts, so all events wait.
+		h.concurrency = 0
+		const abandoned = 8
+		ctx, giveUp := context.WithCancel(t.Context())
+		for range abandoned {
+			go func() { _, _ = h.Invoke(ctx, Call{}) }()
+		}
+		synctest.Wait()
+		for _, name := range []string{"old", "new", "caller"} {
+			e := newEvent(Call{ARN: name})
+			e.async = name != "caller"
+			if err := h.enqueue(e); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(time.Second)
+		h.mu.Lock()
+		for range abandoned {
+			h.dequeue()
+		}
+		h.mu.Unlock()
+		giveUp()
+		synctest.Wait()
+		var got []string
+		for h.queue.Len() > 0 {
+			got = append(got, h.dequeue().ARN)
+		}
+		if want := []string{"caller", "old", "new"}; !slices.Equal(got, want) {
+			t.Errorf("got the events %q, want %q", got, want)
+		}
+	})
+}
+
+// A call that must not wait is accepted for each process that the function may have, however many those are.
+func TestCallsThatMustNotWait(t *testing.T) {
+	for _, concurrency := range []int{1, 3} {
+		never := filepath.Join(t.TempDir(), "never")
+		url, h := serve(t, func(c *Config) { c.Concurrency = concurrency })
+		payload, _ := json.Marshal(order{Until: never})
+		for range concurrency {
+			if err := h.enqueue(newEvent(Call{Payload: payload, MustNotWait: true})); err != nil {
+				t.Fatalf("one of %d calls got %v", concurrency, err)
+			}
+		}
+		request, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, url, nil)
+		request.Header.Set(lambda.MustNotWaitHeader, "true")
+		response, err := http.DefaultClient.Do(request)
+		if err != nil {
 			t.Fatal(err)
 		}
-	}
-	got := []string{h.dequeue().ARN}
-	h.queue.NoteWaste(1)
-	for h.queue.Len() > 0 {
-		got = append(got, h.dequeue().ARN)
-	}
-	if want := []string{"first", "caller", "old", "new"}; !slices.Equal(got, want) {
-		t.Errorf("got the events %q, want %q", got, want)
+		response.Body.Close()
+		if response.Header.Get(lambda.MustNotWaitHeader) == "" {
+			t.Errorf("beside %d calls, another one got %s", concurrency, response.Status)
+		}
+		if err := os.WriteFile(never, nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
 	}
 }

@@ -1,25 +1,36 @@
 package fairshare
 
-import "container/list"
+import (
+	"container/list"
+	"time"
+)
 
-// After a wasted turn, minPicks of the newest waiters go first. That is all the delay that a client who gives up can cause. The
-// number doubles up to maxPicks while every attempt to serve the oldest waiter is wasted, which bounds the share of such turns.
+// A Line keeps a debt, which each wasted turn raises by debtPerWaste, and each turn of the oldest waiter lowers by one. The debt
+// exceeds toleratedDebt only if more than a sixth of those turns are wasted. maxDebt limits how long it outlasts an overload.
 const (
-	minPicks = 8
-	maxPicks = 64
+	debtPerWaste  = 6
+	toleratedDebt = 3 * debtPerWaste
+	maxDebt       = 16 * debtPerWaste
 )
 
 // Line decides which waiter gets the next turn. It is not safe for concurrent use, and its zero value is empty.
 //
-// The oldest waiter goes first, so nobody starves. Under overload, however, the oldest waiter is the one whose client is about
-// to give up, and serving only such waiters completes nothing. So each time that a result for the oldest waiter comes too
-// late, a few of the newest waiters go first. A client that gives up while it waits has cost nothing, and changes nothing.
+// The oldest waiter goes first. Under overload, however, the oldest waiter is the one whose client is about to give up, and
+// serving only such waiters completes nothing. So while many turns are wasted, the newest waiter goes first if the oldest one has
+// waited about as long as the last wasted call had.
+//
+// A waiter is passed over only until it has waited a tenth longer than that call. It has then shown that its client is more
+// patient, and only older waiters precede it. That limit is one time, so the delays of several wasted calls cannot add up.
 type Line[T any] struct {
 	waiting list.List
-	// newestFirst is the number of turns that still go to the newest waiter.
-	newestFirst int
-	// picks is the number of turns that the last waste has added, and oldestServed counts the oldest waiters since then.
-	picks, oldestServed int
+	// wastedWait is how long the last wasted call had waited for its turn.
+	wastedWait time.Duration
+	debt       int
+}
+
+type entry[T any] struct {
+	waiter T
+	since  time.Time
 }
 
 // Place is the position of a waiter in a Line.
@@ -29,7 +40,9 @@ type Place struct{ element *list.Element }
 func (l *Line[T]) Len() int { return l.waiting.Len() }
 
 // Join adds a waiter.
-func (l *Line[T]) Join(waiter T) Place { return Place{l.waiting.PushBack(waiter)} }
+func (l *Line[T]) Join(waiter T) Place {
+	return Place{l.waiting.PushBack(entry[T]{waiter, time.Now()})}
+}
 
 // Leave removes a waiter, and reports whether it was still waiting.
 func (l *Line[T]) Leave(p Place) bool {
@@ -40,30 +53,30 @@ func (l *Line[T]) Leave(p Place) bool {
 	return l.Len() < before
 }
 
-// Oldest returns the waiter that has waited longest. The Line must not be empty.
-func (l *Line[T]) Oldest() T { return l.waiting.Front().Value.(T) }
-
-// Next removes and returns the waiter whose turn it is. The Line must not be empty. If isOldest is true, and the waiter's
-// client gives up before it has its result, the caller must call NoteWaste.
-func (l *Line[T]) Next() (waiter T, isOldest bool) {
-	if l.newestFirst == 0 || l.Len() == 1 {
-		l.newestFirst = 0
-		l.oldestServed++
-		return l.waiting.Remove(l.waiting.Front()).(T), true
+// LongestWait returns how long the oldest waiter has waited, or 0 if the Line is empty.
+func (l *Line[T]) LongestWait() time.Duration {
+	if l.Len() == 0 {
+		return 0
 	}
-	l.newestFirst--
-	return l.waiting.Remove(l.waiting.Back()).(T), false
+	return time.Since(l.waiting.Front().Value.(entry[T]).since)
 }
 
-// NoteWaste records that the oldest waiter's turn was in vain. slots is the number of turns that run at a time.
-func (l *Line[T]) NoteWaste(slots int) {
-	if l.oldestServed > 2*slots {
-		l.picks = 0
+// Next removes and returns the waiter whose turn it is. The Line must not be empty. waited is 0 unless that waiter was the oldest.
+// If its client gives up before it has its result, the caller must pass waited to NoteWaste.
+func (l *Line[T]) Next() (waiter T, waited time.Duration) {
+	waited = l.LongestWait()
+	mayGiveUp := l.debt > toleratedDebt && waited >= l.wastedWait/2 && waited < l.wastedWait+l.wastedWait/10
+	if mayGiveUp && l.Len() > 1 {
+		return l.waiting.Remove(l.waiting.Back()).(entry[T]).waiter, 0
 	}
-	if l.oldestServed > 0 {
-		l.picks = min(max(2*l.picks, minPicks), maxPicks)
+	l.debt = max(l.debt-1, 0)
+	return l.waiting.Remove(l.waiting.Front()).(entry[T]).waiter, waited
+}
+
+// NoteWaste records that a turn was in vain. It ignores a call for which Next has returned no wait.
+func (l *Line[T]) NoteWaste(waited time.Duration) {
+	if waited > 0 {
+		l.wastedWait = waited
+		l.debt = min(l.debt+debtPerWaste, maxDebt)
 	}
-	l.oldestServed = 0
-	// The limit keeps a backend that fails many calls at once from starving the oldest waiters.
-	l.newestFirst = min(l.newestFirst+l.picks, 2*slots*l.picks)
 }

@@ -50,11 +50,8 @@ func (l *lane) line(isAdmitted bool) *Line[waiter] {
 	return &l.fresh
 }
 
-type waiter struct {
-	since time.Time
-	// started receives whether the waiter was the oldest, when its turn starts.
-	started chan bool
-}
+// waiter receives the result of Line.Next when its turn starts.
+type waiter chan time.Duration
 
 var unusedLanes = sync.Pool{New: func() any { return new(lane) }}
 
@@ -73,7 +70,7 @@ func (q *Queue) CheckBacklog(holder string) error {
 	defer q.mu.Unlock()
 	for _, isLarge := range [...]bool{false, true} {
 		l := q.lanes[laneKey{holder: holder, isLarge: isLarge}]
-		if l != nil && l.admitted.Len() > 0 && time.Since(l.admitted.Oldest().since) > maxWait {
+		if l != nil && l.admitted.LongestWait() > maxWait {
 			return &Shortage{Resource: cpu, Holder: holder}
 		}
 	}
@@ -115,7 +112,7 @@ func (t *Ticket) Finish(ctx context.Context) {
 	t.queue.mu.Lock()
 	defer t.queue.mu.Unlock()
 	if l := t.queue.lanes[t.longest.key]; l != nil {
-		l.line(t.longest.isAdmitted).NoteWaste(t.queue.cores)
+		l.line(t.longest.isAdmitted).NoteWaste(t.longest.took)
 	}
 }
 
@@ -187,17 +184,14 @@ func (q *Queue) enter(ctx context.Context, key laneKey, isAdmitted bool) (waited
 	if !isAdmitted {
 		timeout = time.After(maxWait)
 	}
-	w := waiter{since: time.Now(), started: make(chan bool, 1)}
+	w := make(waiter, 1)
 	place := l.line(isAdmitted).Join(w)
 	q.waiters.Add(1)
 	defer q.waiters.Add(-1)
 	q.mu.Unlock()
 
 	select {
-	case isOldest := <-w.started:
-		if isOldest {
-			waited = time.Since(w.since)
-		}
+	case waited = <-w:
 		return waited, nil
 	case <-ctx.Done():
 		err = ctx.Err()
@@ -226,8 +220,8 @@ func (q *Queue) passTurn(key laneKey) {
 	waiting := l.line(l.admitted.Len() > 0)
 	switch {
 	case waiting.Len() > 0:
-		next, isOldest := waiting.Next()
-		next.started <- isOldest
+		next, waited := waiting.Next()
+		next <- waited
 	case l.running > 1:
 		l.running--
 	default:
