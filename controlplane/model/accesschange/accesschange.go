@@ -74,13 +74,6 @@ func Of(r *cfnv1.ResourceChange, stack string) (result *diff.Result, note string
 	}
 	if strings.Contains(next, laterKnown) {
 		note = strings.TrimSpace(note + " " + laterKnown + " stands for what only the deployment will know, such as the id of a new endpoint.")
-		for _, w := range []*diff.Witness{compared.NewlyAllowed, compared.NewlyDenied, compared.NewlyExplicit, compared.NewlySilent} {
-			if w != nil {
-				// Present the example request as realistic. It was marked as hypothetical because it
-				// contains a placeholder instead of a valid ID, but the placeholder stands for a real ID.
-				w.Hypothetical = false
-			}
-		}
 	}
 	return &compared, note
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/dataplane/policy"
+	"github.com/posternhq/postern/internal/pattern"
 )
 
 // Options restrict a comparison; the zero value compares all requests.
@@ -69,6 +70,10 @@ func Compare(old, new *policy.Document, o Options) (Result, error) {
 	return c.run(o.Attachment != nil && g.scope != roleAssumptions), nil
 }
 
+// placeholder matches the usual ways to mark a value that a tool or a person replaces later: ${name}, ${AWS::Region}, {{name}},
+// <name> and YOUR_NAME. A policy variable has one colon in its name.
+var placeholder = pattern.Lazy(`\$\{(AWS::)?\w[^:{}]*\}|\{\{[^{}]+\}\}|<[\w -]+>|\b[A-Z]+(_[A-Z]+)+\b`)
+
 // run searches in all directions. denyCounts says whether the verdict depends on the kind of a denial.
 func (c *comparison) run(denyCounts bool) Result {
 	r := Result{Verdict: Equal}
@@ -76,6 +81,8 @@ func (c *comparison) run(denyCounts bool) Result {
 		counts := denyCounts || !d.isOfDeny
 		switch w, reason := c.find(&d); {
 		case w != nil:
+			// A placeholder stands for a real value, although no request has its text.
+			w.Hypothetical = w.Hypothetical && !placeholder().Match(text(c.old)) && !placeholder().Match(text(c.new))
 			*d.slot(&r) = w
 			if counts {
 				r.Verdict = Different

@@ -3,6 +3,7 @@ package diff
 import (
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 
 	"github.com/posternhq/postern/dataplane/policy"
@@ -196,6 +197,20 @@ func TestSmallWorldOfServices(t *testing.T) {
 						seed, d.name, request.Action, request.Resource, old.Text(), changed.Text())
 				}
 			}
+		}
+	}
+}
+
+func TestPlaceholdersStandForRealValues(t *testing.T) {
+	for value, isHypothetical := range map[string]bool{
+		"${vpce_id}": false, "${var.id}": false, "{{vpceID}}": false, "<endpoint id>": false, "YOUR_VPCE": false, "vcpe-1": true,
+	} {
+		old := `{"Effect":"Allow","Principal":"*","Action":"execute-api:Invoke","Resource":"*",` +
+			`"Condition":{"StringEquals":{"aws:SourceVpce":["vpce-0a","` + value + `"]}}}`
+		changed := strings.Replace(old, `,"`+value+`"`, "", 1)
+		r, err := Compare(parseStatements(t, old), parseStatements(t, changed), Options{})
+		if err != nil || r.NewlyDenied == nil || r.NewlyDenied.Hypothetical != isHypothetical {
+			t.Errorf("%s: got %v and %s, want a hypothetical example: %t", value, err, r, isHypothetical)
 		}
 	}
 }
