@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/dataplane/policy/diff"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
@@ -48,12 +46,12 @@ const anyone = "anyone"
 // callers describes in words who may call a method, such as "callers with a signature". It ignores the
 // resource policy and API keys.
 func callers(m *apigatewayv1.Method) string {
-	switch m.GetAuthorizationType() {
-	case "AWS_IAM":
+	switch {
+	case m.GetAuthorizationType() == "AWS_IAM":
 		return "callers with a signature"
-	case "CUSTOM":
+	case m.GetAuthorizationType() == "CUSTOM":
 		return "callers whom the authorizer " + m.GetAuthorizerId() + " admits"
-	case "COGNITO_USER_POOLS", "JWT":
+	case takesTokens(m):
 		who := "callers with a token for the authorizer " + m.GetAuthorizerId()
 		if scopes := m.GetAuthorizationScopes().GetValues(); len(scopes) > 0 {
 			who += " and the scope " + strings.Join(scopes, " or ")
@@ -73,13 +71,14 @@ func (c collector) add(effect Effect, who, method string) {
 
 // AccessOf lists the callers that gain or lose access, apart from the effects of the resource policy.
 func AccessOf(before, after *statev1.Deployment) []Access {
-	old, changed := methodsOf(before), methodsOf(after)
+	old := methodsOf(before)
+	changed := withOldPaths(old, methodsOf(after))
 	all := collector{}
 	was := byName(before.GetAuthorizers(), (*apigatewayv1.Authorizer).GetName)
 	is := byName(after.GetAuthorizers(), (*apigatewayv1.Authorizer).GetName)
 	otherKeys := before.GetRestApi().GetApiKeySource() != after.GetRestApi().GetApiKeySource()
 	for _, name := range slices.SortedFunc(maps.Keys(union(old, changed)), byPath) {
-		a, b := old[name], changed[name]
+		a, b := servedBy(old, name), servedBy(changed, name)
 		switch {
 		case a == nil:
 			all.add(Gain, withKey(b), name)
@@ -88,9 +87,13 @@ func AccessOf(before, after *statev1.Deployment) []Access {
 			all.add(Lose, withKey(a), name)
 			continue
 		}
-		all.authorization(name, a, b)
-		if by := b.GetAuthorizerId(); by != "" && by == a.GetAuthorizerId() {
-			all.authorizer(name, was[by], is[by])
+		from, to := was[a.GetAuthorizerId()], is[b.GetAuthorizerId()]
+		if a.GetAuthorizationType() == b.GetAuthorizationType() && (a.GetAuthorizerId() == b.GetAuthorizerId() || decideAlike(from, to)) {
+			all.authorizer(name, from, to)
+			all.invocation(name, from, to)
+			all.scopes(name, a, b)
+		} else {
+			all.authorization(name, a, b)
 		}
 		switch {
 		case a.GetApiKeyRequired() && !b.GetApiKeyRequired():
@@ -140,33 +143,68 @@ func (c collector) authorization(name string, a, b *apigatewayv1.Method) {
 	}
 }
 
+// scopes compares the scopes of two versions of a method that have the same authorizer. A token needs any one of the scopes.
+func (c collector) scopes(name string, a, b *apigatewayv1.Method) {
+	if !takesTokens(b) {
+		return
+	}
+	old, changed := a.GetAuthorizationScopes().GetValues(), b.GetAuthorizationScopes().GetValues()
+	if (len(old) == 0) != (len(changed) == 0) {
+		c.authorization(name, a, b)
+		return
+	}
+	who := "callers with a token for the authorizer " + b.GetAuthorizerId() + " and only the scope "
+	for _, scope := range onlyIn(changed, old) {
+		c.add(Gain, who+scope, name)
+	}
+	for _, scope := range onlyIn(old, changed) {
+		c.add(Lose, who+scope, name)
+	}
+}
+
+func onlyIn(list, other []string) []string {
+	return slices.DeleteFunc(slices.Clone(list), func(item string) bool { return slices.Contains(other, item) })
+}
+
+// decideAlike reports whether two authorizers admit the same callers, whatever their names.
+func decideAlike(a, b *apigatewayv1.Authorizer) bool {
+	changes := collector{}
+	changes.authorizer("", a, b)
+	return a != nil && b != nil && len(changes) == 0
+}
+
 // authorizer compares two versions of a method's authorizer.
 func (c collector) authorizer(name string, a, b *apigatewayv1.Authorizer) {
 	if a == nil || b == nil {
 		return
 	}
-	for _, pool := range b.GetProviderArns() {
-		if !slices.Contains(a.GetProviderArns(), pool) {
-			c.add(Gain, "users of "+pool, name)
-		}
+	for _, pool := range onlyIn(b.GetProviderArns(), a.GetProviderArns()) {
+		c.add(Gain, "users of "+pool, name)
 	}
-	for _, pool := range a.GetProviderArns() {
-		if !slices.Contains(b.GetProviderArns(), pool) {
-			c.add(Lose, "users of "+pool, name)
-		}
+	for _, pool := range onlyIn(a.GetProviderArns(), b.GetProviderArns()) {
+		c.add(Lose, "users of "+pool, name)
 	}
 	c.jwtConfiguration(name, a.GetJwtConfiguration(), b.GetJwtConfiguration())
-	decides := func(m *apigatewayv1.Authorizer) proto.Message {
-		return &apigatewayv1.Authorizer{
-			Type:                         m.Type,
-			AuthorizerUri:                m.AuthorizerUri,
-			IdentitySource:               m.IdentitySource,
-			IdentityValidationExpression: m.IdentityValidationExpression,
-		}
+	if deciderOf(a) != deciderOf(b) {
+		c.add(Unclear, decidedBy(b)+"it has changed", name)
 	}
-	if !proto.Equal(decides(a), decides(b)) {
-		c.add(Unclear, "callers about whom the authorizer "+b.GetName()+" decides: it has changed", name)
+}
+
+// invocation compares when and how an edge invokes two versions of a method's authorizer.
+func (c collector) invocation(name string, a, b *apigatewayv1.Authorizer) {
+	switch {
+	case a == nil || b == nil:
+	case a.GetAuthorizerCredentials() != b.GetAuthorizerCredentials():
+		c.add(Unclear, decidedBy(b)+"another role invokes it", name)
+	case isCached(a) && !isCached(b):
+		c.add(Unclear, decidedBy(b)+"its results are no longer cached", name)
+	case !isCached(a) && isCached(b):
+		c.add(Unclear, decidedBy(b)+"its result for one request is now cached, and applied to other requests", name)
 	}
+}
+
+func decidedBy(m *apigatewayv1.Authorizer) string {
+	return "callers about whom the authorizer " + m.GetName() + " decides: "
 }
 
 // Authorizations returns the authorization types of a deployment's methods.

@@ -20,6 +20,7 @@ const (
 	extAuthType    = ext + "authtype"
 	extEndpoint    = ext + "endpoint-configuration"
 	extIntegration = ext + "integration"
+	extKeySource   = ext + "api-key-source"
 	extPolicy      = ext + "policy"
 	extValidator   = ext + "request-validator"
 )
@@ -262,7 +263,7 @@ var rootMembers = table[*content]{
 	},
 	textRow(ext+"security-policy", func(c *content) **string { return &c.RestApi.SecurityPolicy }),
 	wordRow(ext+"endpoint-access-mode", func(c *content) **string { return &c.RestApi.EndpointAccessMode }, false, "", "BASIC", "STRICT"),
-	wordRow(ext+"api-key-source", func(c *content) **string { return &c.RestApi.ApiKeySource }, false, "HEADER", "AUTHORIZER"),
+	wordRow(extKeySource, func(c *content) **string { return &c.RestApi.ApiKeySource }, false, "HEADER", "AUTHORIZER"),
 	numberRow(ext+"minimum-compression-size", func(c *content) **int32 { return &c.RestApi.MinimumCompressionSize }, -1),
 	listRow(ext+"binary-media-types",
 		func(c *content) []string { return c.GetRestApi().GetBinaryMediaTypes() },

@@ -112,7 +112,11 @@ func (d *Definition) API(options Options) *API {
 	r.readSchemes()
 	r.security = d.root.Get("security")
 	r.validator = r.text(d.root.Get(extValidator))
-	rootMembers.read(r, d.root, r.out.Content)
+	rows := rootMembers
+	if options.OnlyAccess {
+		rows = slices.DeleteFunc(slices.Clone(rows), func(m row[*content]) bool { return m.name != extEndpoint && m.name != extKeySource })
+	}
+	rows.read(r, d.root, r.out.Content)
 	if !d.old {
 		r.readServers()
 	}
