@@ -15,105 +15,6 @@ import (
 	"github.com/posternhq/postern/internal/file/document"
 )
 
-// place is what a policy is attached to.
-type place int
-
-const (
-	ofAPI place = iota
-	ofDomain
-	ofVPCEndpoint
-	ofUser
-	places
-)
-
-var verbs = []string{"GET", "POST"}
-
-type object = map[string]any
-
-func encode(v any) string { return string(must(json.Marshal(v))) }
-
-// project holds everything that decides the calls of a site.
-type project struct {
-	statements   [places][]object
-	endpointType string
-	isDisabled   bool
-	// guards holds for each of verbs "", "AWS_IAM", "key", or "absent" if the method does not exist.
-	guards [2]string
-	// comment has no effect.
-	comment string
-}
-
-func openProject() project {
-	p := project{endpointType: "PRIVATE"}
-	for at := range p.statements {
-		p.statements[at] = []object{{"Effect": "Allow", "Principal": "*", "Action": "execute-api:Invoke", "Resource": "*"}}
-	}
-	delete(p.statements[ofUser][0], "Principal")
-	return p
-}
-
-func (p project) policy(at place) string {
-	return encode(object{"Version": "2012-10-17", "Statement": p.statements[at]})
-}
-
-// definition returns the project's API in OpenAPI.
-func (p project) definition(endpoints []string) string {
-	methods := object{}
-	for i, guard := range p.guards {
-		method := object{
-			"description": p.comment,
-			"responses":   object{"200": object{"description": "OK"}},
-			"x-amazon-apigateway-integration": object{
-				"type":             "mock",
-				"requestTemplates": object{"application/json": `{"statusCode": 200}`},
-				"responses":        object{"default": object{"statusCode": "200"}},
-			},
-		}
-		if guard != "" {
-			method["security"] = []object{{guard: []string{}}}
-		}
-		if guard != "absent" {
-			methods[strings.ToLower(verbs[i])] = method
-		}
-	}
-	configuration := object{"disableExecuteApiEndpoint": p.isDisabled}
-	if endpoints != nil {
-		configuration["vpcEndpointIds"] = endpoints
-	}
-	return encode(object{
-		"openapi": "3.0.1",
-		"info":    object{"title": "shop", "version": "1"},
-		"servers": []object{{"url": "/", "x-amazon-apigateway-endpoint-configuration": configuration}},
-		"paths":   object{"/pets": methods},
-		"components": object{"securitySchemes": object{
-			"AWS_IAM": object{"type": "apiKey", "name": "Authorization", "in": "header", "x-amazon-apigateway-authtype": "awsSigv4"},
-			"key":     object{"type": "apiKey", "name": "x-api-key", "in": "header"},
-		}},
-		policyExtension: json.RawMessage(p.policy(ofAPI)),
-	})
-}
-
-func (p project) serverless() string {
-	var events []object
-	for i, guard := range p.guards {
-		switch event := (object{"method": verbs[i], "path": "pets"}); guard {
-		case "":
-			events = append(events, object{"http": verbs[i] + " /pets"})
-		case "AWS_IAM":
-			event["authorizer"] = "aws_iam"
-			events = append(events, object{"http": event})
-		case "key":
-			event["private"] = true
-			events = append(events, object{"http": event})
-		}
-	}
-	provider := object{"apiGateway": object{"resourcePolicy": p.statements[ofAPI], "disableDefaultEndpoint": p.isDisabled}}
-	if p.endpointType == "PRIVATE" {
-		provider["endpointType"] = "private"
-	}
-	return encode(object{"service": "shop", "provider": provider, "functions": object{"pets": object{"description": p.comment, "events": events}}})
-}
-
 // An edit changes a project. The argument at is the place of the compared policy.
 type edit func(r *rand.Rand, s *site, p *project, at place)
 
@@ -162,7 +63,27 @@ func editDefaultHost(_ *rand.Rand, _ *site, p *project, _ place) { p.isDisabled 
 
 func editMethod(r *rand.Rand, _ *site, p *project, _ place) {
 	i := r.IntN(len(p.guards))
-	p.guards[i] = pick(r, slices.DeleteFunc([]string{"", "AWS_IAM", "key", "absent"}, func(guard string) bool { return guard == p.guards[i] })...)
+	p.guards[i] = pick(r, slices.DeleteFunc(slices.Clone(guards), func(guard string) bool { return guard == p.guards[i] })...)
+}
+
+func editAssociation(_ *rand.Rand, _ *site, p *project, _ place) { p.isDisassociated = true }
+
+func editKey(_ *rand.Rand, _ *site, p *project, _ place) { p.lacksKey = true }
+
+func editAuthorizer(_ *rand.Rand, _ *site, p *project, _ place) { p.effect = "Deny" }
+
+func editCache(_ *rand.Rand, _ *site, p *project, _ place) { p.isUncached = !p.isUncached }
+
+// respell draws another spelling of a project.
+func respell(r *rand.Rand, p project) project {
+	p.spelling = spelling{
+		comment:           "edited",
+		authorizerName:    pick(r, "", "staff", "staff"),
+		parameterName:     pick(r, "", "petId", "petId"),
+		spellsOutDefaults: r.IntN(3) > 0,
+		isReversed:        true,
+	}
+	return p
 }
 
 // fileKind says how to write a kind of file, and which settings such a file states besides its policy.
@@ -172,6 +93,8 @@ type fileKind struct {
 	// flag is the value of --kind that a user gives for the file.
 	flag  string
 	edits []edit
+	// hasMethods is true if the file describes the methods, which it can also include from another file.
+	hasMethods bool
 }
 
 func plainFile(at place, flag string) fileKind {
@@ -192,19 +115,19 @@ var fileKinds = map[string]fileKind{
 	"get-rest-api": {
 		at:    ofAPI,
 		write: func(s *site, _ project) string { return s.get("/restapis/" + s.api) },
-		edits: []edit{editType, editDefaultHost},
+		edits: []edit{editType, editDefaultHost, editAssociation},
 	},
 	"OpenAPI": {
-		at: ofAPI,
-		write: func(s *site, p project) string {
-			return p.definition(map[string][]string{"PRIVATE": {s.endpoint}}[p.endpointType])
-		},
-		edits: []edit{editType, editDefaultHost, editMethod},
+		at:         ofAPI,
+		write:      func(s *site, p project) string { return p.openAPI(s) },
+		edits:      []edit{editType, editDefaultHost, editAssociation, editMethod, editAuthorizer, editCache},
+		hasMethods: true,
 	},
 	"serverless.yml": {
-		at:    ofAPI,
-		write: func(_ *site, p project) string { return p.serverless() },
-		edits: []edit{editType, editDefaultHost, editMethod},
+		at:         ofAPI,
+		write:      func(s *site, p project) string { return p.serverless(s) },
+		edits:      []edit{editType, editDefaultHost, editAssociation, editMethod, editAuthorizer, editCache, editKey},
+		hasMethods: true,
 	},
 	"get-domain-name": {at: ofDomain, write: func(s *site, _ project) string {
 		return s.get("/domainnames/" + domainName + "?domainNameId=" + s.domainID)
@@ -238,26 +161,36 @@ func TestEveryKindOfFileHasARow(t *testing.T) {
 
 // version is a project as a file shows it, and as an edge serves it.
 type version struct {
-	text     string
-	admitted []bool
+	text string
+	// including is the text of the file if its methods are in another file.
+	including string
+	admitted  []bool
 }
 
 func (k fileKind) deploy(s *site, p project) version {
 	s.deploy(p)
-	return version{k.write(s, p), s.admissions()}
+	v := version{text: k.write(s, p), admitted: s.admissions()}
+	if k.hasMethods {
+		p.includesMethods = true
+		v.including = k.write(s, p)
+	}
+	return v
 }
 
-// passes runs the gate on two files, and returns its output too.
-func (k fileKind) passes(t *testing.T, old, changed version) (bool, string) {
-	for name, text := range map[string]string{"old": old.text, "new": changed.text} {
+// expect runs the gate on two files in both orders, and reports an error unless the gate's result is the wanted one.
+func (k fileKind) expect(t *testing.T, what string, wantsPass bool, old, changed string) {
+	for name, text := range map[string]string{"old": old, "new": changed} {
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	var out strings.Builder
-	c := diffCmd{Old: "old", New: "new", ExitCode: true, kindFlag: kindFlag{cmp.Or(k.flag, "auto")}}
-	err := c.Run(t.Context(), &cli.Globals{Stdout: &out, Stderr: &out})
-	return err == nil, fmt.Sprintf("%s\n%s\n%s%v", old.text, changed.text, &out, err)
+	for _, names := range [][2]string{{"old", "new"}, {"new", "old"}} {
+		var out strings.Builder
+		c := diffCmd{Old: names[0], New: names[1], ExitCode: true, kindFlag: kindFlag{cmp.Or(k.flag, "auto")}}
+		if err := c.Run(t.Context(), &cli.Globals{Stdout: &out, Stderr: &out}); (err == nil) != wantsPass {
+			t.Errorf("%s, %v: got %v, want a pass: %t\n%s\n%s\n%s", what, names, err, wantsPass, old, changed, &out)
+		}
+	}
 }
 
 // The gate never passes an edit after which an edge admits other calls, and always passes an edit without a meaning.
@@ -266,44 +199,81 @@ func TestGateAgreesWithEdge(t *testing.T) {
 	s := newSite(t)
 	for _, name := range slices.Sorted(maps.Keys(fileKinds)) {
 		kind := fileKinds[name]
-		edits := append([]edit{editPolicy, editResource, addDeny}, kind.edits...)
+		seeds := 3
+		if kind.hasMethods {
+			seeds = 8
+		}
+		if testing.Short() {
+			seeds = 1
+		}
 		changes := 0
-		for seed := range uint64(3) {
-			r := rand.New(rand.NewPCG(seed, uint64(len(name))))
-			before := openProject()
-			before.guards[1] = "AWS_IAM"
-			if seed > 0 {
-				editPolicy(r, s, &before, kind.at)
-			}
-			old := kind.deploy(s, before)
-			checkContainer(t, name, old.text)
-
-			harmless := before
-			harmless.comment = "edited"
-			harmless.statements[kind.at] = slices.Clone(before.statements[kind.at])
-			slices.Reverse(harmless.statements[kind.at])
-			if ok, output := kind.passes(t, old, kind.deploy(s, harmless)); !ok {
-				t.Errorf("%s, seed %d: a harmless edit does not pass:\n%s", name, seed, output)
-			}
-			for i, apply := range edits {
-				after := before
-				apply(r, s, &after, kind.at)
-				changed := kind.deploy(s, after)
-				if slices.Equal(old.admitted, changed.admitted) {
-					continue
-				}
-				changes++
-				for _, pair := range [][2]version{{old, changed}, {changed, old}} {
-					if ok, output := kind.passes(t, pair[0], pair[1]); ok {
-						t.Errorf("%s, seed %d: edit %d changes access, and passes:\n%s", name, seed, i, output)
-					}
-				}
-			}
+		for seed := range uint64(seeds) {
+			changes += kind.tryEdits(t, s, name, seed)
 		}
 		if changes == 0 {
 			t.Errorf("%s: no edit has changed access", name)
 		}
 	}
+}
+
+// tryEdits draws a project, and tries each edit on it. It returns the number of edits that have changed access.
+func (k fileKind) tryEdits(t *testing.T, s *site, name string, seed uint64) (changes int) {
+	r := rand.New(rand.NewPCG(seed, uint64(len(name))))
+	before := openProject()
+	before.guards[1] = "AWS_IAM"
+	switch {
+	case k.hasMethods && seed == 0:
+		before.guards = [2]string{"key", "authorizer"}
+	case k.hasMethods:
+		before.guards = [2]string{pick(r, guards[:3]...), pick(r, guards[:4]...)}
+		before.isUncached = r.IntN(2) == 0
+	}
+	// Under an open policy, the calls reveal every effect of the other settings.
+	isOpen := seed == 0 || k.hasMethods && seed%2 == 0
+	if !isOpen {
+		editPolicy(r, s, &before, k.at)
+	}
+	old := k.deploy(s, before)
+	checkContainer(t, name, old.text)
+	what := fmt.Sprintf("%s, seed %d", name, seed)
+
+	respelt := k.deploy(s, respell(r, before))
+	if !slices.Equal(old.admitted, respelt.admitted) {
+		t.Errorf("%s: another spelling changes access", what)
+	}
+	k.expect(t, what+", another spelling", true, old.text, respelt.text)
+	policyEdits := []edit{editPolicy, editResource, addDeny}
+	for i, apply := range slices.Concat(policyEdits, k.edits) {
+		after := respell(r, before)
+		apply(r, s, &after, k.at)
+		changed := k.deploy(s, after)
+		switch what := fmt.Sprintf("%s, edit %d", what, i); {
+		case !slices.Equal(old.admitted, changed.admitted):
+			changes++
+			k.expect(t, what, false, old.text, changed.text)
+			if k.hasMethods {
+				k.expect(t, what+", included", false, old.including, changed.including)
+			}
+		case isOpen && i >= len(policyEdits):
+			k.expect(t, what, true, old.text, changed.text)
+		}
+	}
+	if k.hasMethods {
+		k.tryOtherDenial(t, s, what, before)
+	}
+	return changes
+}
+
+// tryOtherDenial replaces an explicit denial by the lack of an Allow, which matters only for some types of authorization.
+func (k fileKind) tryOtherDenial(t *testing.T, s *site, what string, p project) {
+	p.statements = openProject().statements
+	addDeny(nil, s, &p, ofAPI)
+	p.statements[ofAPI][1]["Condition"] = object{"StringNotEquals": object{"aws:SourceVpce": s.spareEndpoint}}
+	old := k.deploy(s, p)
+	p.statements = openProject().statements
+	p.statements[ofAPI][0]["Condition"] = object{"StringEquals": object{"aws:SourceVpce": s.spareEndpoint}}
+	changed := k.deploy(s, p)
+	k.expect(t, what+", another denial", slices.Equal(old.admitted, changed.admitted), old.text, changed.text)
 }
 
 // checkContainer checks that a row's file is read by the container of the same name.

@@ -2,9 +2,12 @@ package policy
 
 import (
 	"encoding/json"
+	"encoding/xml"
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
+	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -15,10 +18,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/apigateway"
 	"github.com/aws/aws-sdk-go-v2/service/apigateway/types"
-	"github.com/aws/aws-sdk-go-v2/service/ec2"
-	ec2types "github.com/aws/aws-sdk-go-v2/service/ec2/types"
-	"github.com/aws/aws-sdk-go-v2/service/iam"
 
+	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/cmd/postern/function"
 	"github.com/posternhq/postern/posterntest"
 )
 
@@ -26,22 +28,26 @@ const (
 	region      = "us-west-2"
 	account     = "123456789012"
 	domainName  = "api.shop.example"
+	apiKey      = "the-key-of-a-partner-0123"
 	emptySHA256 = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 )
 
-// site is a real cluster with an API, an endpoint, a private domain name and a user.
+// site is a real cluster with an API, two endpoints, a private domain name, a user, an API key and two authorizers' functions.
 type site struct {
 	t       *testing.T
 	cluster *posterntest.Cluster
 	gateway *apigateway.Client
-	network *ec2.Client
-	users   *iam.Client
 
 	vpc, endpoint, endpointHost string
-	api, domainID               string
-	key                         aws.Credentials
-	endpointType                string
-	isMapped                    bool
+	// spareEndpoint is always associated with a private API.
+	spareEndpoint string
+	api, domainID string
+	key           aws.Credentials
+	apiKeyID      string
+	endpointType  string
+	isMapped      bool
+	// deployments counts the calls of deploy. The count is a part of each token, so that no cached result is reused.
+	deployments int
 }
 
 func must[T any](value T, err error) T {
@@ -60,19 +66,15 @@ func newSite(t *testing.T) *site {
 		Credentials:  credentials.NewStaticCredentialsProvider(account, "secret", ""),
 	}
 	s.gateway = apigateway.NewFromConfig(config)
-	s.network = ec2.NewFromConfig(config)
-	s.users = iam.NewFromConfig(config)
 
-	subnet := must(s.network.DescribeSubnets(ctx, &ec2.DescribeSubnetsInput{})).Subnets[0]
-	s.vpc = *subnet.VpcId
-	endpoint := must(s.network.CreateVpcEndpoint(ctx, &ec2.CreateVpcEndpointInput{
-		VpcId:           subnet.VpcId,
-		VpcEndpointType: ec2types.VpcEndpointTypeInterface,
-		ServiceName:     new("com.amazonaws." + region + ".execute-api"),
-		SubnetIds:       []string{*subnet.SubnetId},
-	})).VpcEndpoint
-	s.endpoint = *endpoint.VpcEndpointId
-	s.endpointHost = *endpoint.DnsEntries[0].DnsName
+	var subnet struct {
+		VPC []string `xml:"subnetSet>item>vpcId"`
+		ID  []string `xml:"subnetSet>item>subnetId"`
+	}
+	s.query("ec2", "DescribeSubnets", &subnet)
+	s.vpc = subnet.VPC[0]
+	s.endpoint, s.endpointHost = s.createEndpoint(subnet.ID[0])
+	s.spareEndpoint, _ = s.createEndpoint(subnet.ID[0])
 
 	private := &types.EndpointConfiguration{Types: []types.EndpointType{types.EndpointTypePrivate}}
 	s.api = *must(s.gateway.CreateRestApi(ctx, &apigateway.CreateRestApiInput{Name: new("shop"), EndpointConfiguration: private})).Id
@@ -88,12 +90,70 @@ func newSite(t *testing.T) *site {
 		AccessAssociationSource:     &s.endpoint,
 	}))
 
-	must(s.users.CreateUser(ctx, &iam.CreateUserInput{UserName: new("bob")}))
-	key := must(s.users.CreateAccessKey(ctx, &iam.CreateAccessKeyInput{UserName: new("bob")})).AccessKey
-	s.key = aws.Credentials{AccessKeyID: *key.AccessKeyId, SecretAccessKey: *key.SecretAccessKey}
+	var key struct {
+		ID     string `xml:"CreateAccessKeyResult>AccessKey>AccessKeyId"`
+		Secret string `xml:"CreateAccessKeyResult>AccessKey>SecretAccessKey"`
+	}
+	s.query("iam", "CreateUser", new(struct{}), "UserName", "bob")
+	s.query("iam", "CreateAccessKey", &key, "UserName", "bob")
+	s.key = aws.Credentials{AccessKeyID: key.ID, SecretAccessKey: key.Secret}
 
+	s.serveAuthorizers()
+	s.apiKeyID = *must(s.gateway.CreateApiKey(ctx, &apigateway.CreateApiKeyInput{Name: new("partner"), Value: new(apiKey)})).Id
 	s.deploy(openProject())
+	plan := must(s.gateway.CreateUsagePlan(ctx, &apigateway.CreateUsagePlanInput{
+		Name:      new("all"),
+		ApiStages: []types.ApiStage{{ApiId: &s.api, Stage: new("prod")}},
+	}))
+	must(s.gateway.CreateUsagePlanKey(ctx, &apigateway.CreateUsagePlanKeyInput{UsagePlanId: plan.Id, KeyId: &s.apiKeyID, KeyType: new("API_KEY")}))
 	return s
+}
+
+// createEndpoint creates an endpoint without private DNS, whose wildcard would hide a lost association.
+func (s *site) createEndpoint(subnet string) (id, host string) {
+	var endpoint struct {
+		ID    string   `xml:"vpcEndpoint>vpcEndpointId"`
+		Hosts []string `xml:"vpcEndpoint>dnsEntrySet>item>dnsName"`
+	}
+	s.query("ec2", "CreateVpcEndpoint", &endpoint, "VpcId", s.vpc, "SubnetId.1", subnet, "VpcEndpointType", "Interface",
+		"ServiceName", "com.amazonaws."+region+".execute-api", "PrivateDnsEnabled", "false")
+	return endpoint.ID, endpoint.Hosts[0]
+}
+
+// serveAuthorizers registers the functions Allow and Deny, whose policies have that effect on the requested resource, and deny all others.
+func (s *site) serveAuthorizers() {
+	for _, effect := range []string{"Allow", "Deny"} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			var event struct{ MethodArn string }
+			if err := json.NewDecoder(r.Body).Decode(&event); err != nil {
+				s.t.Error(err)
+			}
+			policy := object{"Version": "2012-10-17", "Statement": []object{
+				{"Effect": effect, "Action": "execute-api:Invoke", "Resource": event.MethodArn},
+				{"Effect": "Deny", "Action": "execute-api:Invoke", "NotResource": event.MethodArn},
+			}}
+			must(io.WriteString(w, encode(object{"principalId": "bob", "policyDocument": policy})))
+		}))
+		s.t.Cleanup(server.Close)
+		var out strings.Builder
+		args := []string{"function", "set", effect, server.URL, "--api", s.cluster.URL}
+		if cli.Run(s.t.Context(), &struct{ Function function.Commands }{}, args, &out, &out) != 0 {
+			s.t.Fatal(&out)
+		}
+	}
+}
+
+// query calls an operation of EC2 or IAM with pairs of names and values. AWS's clients for these services take minutes to compile.
+func (s *site) query(service, action string, result any, parameters ...string) {
+	values := url.Values{"Action": {action}, "Version": {map[string]string{"ec2": "2016-11-15", "iam": "2010-05-08"}[service]}}
+	for pair := range slices.Chunk(parameters, 2) {
+		values.Set(pair[0], pair[1])
+	}
+	r := must(http.NewRequestWithContext(s.t.Context(), http.MethodPost, s.cluster.URL, strings.NewReader(values.Encode())))
+	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	if err := xml.Unmarshal(s.control(r, service), result); err != nil {
+		s.t.Fatal(err)
+	}
 }
 
 // control sends a request to the control plane, and returns the body of the response.
@@ -104,7 +164,11 @@ func (s *site) control(r *http.Request, service string) []byte {
 	}
 	response := must(http.DefaultClient.Do(r))
 	defer response.Body.Close()
-	return must(io.ReadAll(response.Body))
+	body := must(io.ReadAll(response.Body))
+	if response.StatusCode != http.StatusOK {
+		s.t.Fatalf("%s: got %s: %s", service, response.Status, body)
+	}
+	return body
 }
 
 // get returns a resource of API Gateway as the AWS CLI prints it.
@@ -152,16 +216,23 @@ func (s *site) setMapped(isMapped bool) {
 // deploy makes the cluster serve a project.
 func (s *site) deploy(p project) {
 	ctx := s.t.Context()
-	definition := []byte(p.definition(nil))
+	s.deployments++
+	definition := []byte(encode(p.definition(nil)))
 	must(s.gateway.PutRestApi(ctx, &apigateway.PutRestApiInput{RestApiId: &s.api, Mode: types.PutModeOverwrite, Body: definition}))
 	patch := []types.PatchOperation{replace("/disableExecuteApiEndpoint", fmt.Sprint(p.isDisabled))}
 	if p.endpointType != s.endpointType {
 		// A mapping prevents the change of the type.
 		s.setMapped(false)
+		s.associate(nil)
 		patch = append(patch, replace("/endpointConfiguration/types/"+s.endpointType, p.endpointType))
 		s.endpointType = p.endpointType
 	}
 	must(s.gateway.UpdateRestApi(ctx, &apigateway.UpdateRestApiInput{RestApiId: &s.api, PatchOperations: patch}))
+	s.associate(p.endpoints(s))
+	must(s.gateway.UpdateApiKey(ctx, &apigateway.UpdateApiKeyInput{
+		ApiKey:          &s.apiKeyID,
+		PatchOperations: []types.PatchOperation{replace("/enabled", fmt.Sprint(!p.lacksKey))},
+	}))
 	must(s.gateway.CreateDeployment(ctx, &apigateway.CreateDeploymentInput{RestApiId: &s.api, StageName: new("prod")}))
 	s.setMapped(p.endpointType == "PRIVATE")
 	must(s.gateway.UpdateDomainName(ctx, &apigateway.UpdateDomainNameInput{
@@ -169,28 +240,50 @@ func (s *site) deploy(p project) {
 		DomainNameId:    &s.domainID,
 		PatchOperations: []types.PatchOperation{replace("/policy", p.policy(ofDomain))},
 	}))
-	must(s.network.ModifyVpcEndpoint(ctx, &ec2.ModifyVpcEndpointInput{VpcEndpointId: &s.endpoint, PolicyDocument: new(p.policy(ofVPCEndpoint))}))
-	must(s.users.PutUserPolicy(ctx, &iam.PutUserPolicyInput{UserName: new("bob"), PolicyName: new("own"), PolicyDocument: new(p.policy(ofUser))}))
+	s.query("ec2", "ModifyVpcEndpoint", new(struct{}), "VpcEndpointId", s.endpoint, "PolicyDocument", p.policy(ofVPCEndpoint))
+	s.query("iam", "PutUserPolicy", new(struct{}), "UserName", "bob", "PolicyName", "own", "PolicyDocument", p.policy(ofUser))
 }
 
-// admissions calls each method by each way, anonymously and as the user, and returns for each call whether it got in.
+// associate leaves the API associated with exactly the given endpoints.
+func (s *site) associate(endpoints []string) {
+	current := must(s.gateway.GetRestApi(s.t.Context(), &apigateway.GetRestApiInput{RestApiId: &s.api})).EndpointConfiguration.VpcEndpointIds
+	for _, id := range []string{s.endpoint, s.spareEndpoint} {
+		change := types.PatchOperation{Op: types.OpRemove, Path: new("/endpointConfiguration/vpcEndpointIds"), Value: &id}
+		if slices.Contains(endpoints, id) {
+			change.Op = types.OpAdd
+		}
+		if slices.Contains(endpoints, id) != slices.Contains(current, id) {
+			must(s.gateway.UpdateRestApi(s.t.Context(), &apigateway.UpdateRestApiInput{RestApiId: &s.api, PatchOperations: []types.PatchOperation{change}}))
+		}
+	}
+}
+
+// admissions calls each method by each way and as each kind of caller, and returns for each call whether it got in.
 func (s *site) admissions() (all []bool) {
 	if err := s.cluster.Wait(s.t.Context()); err != nil {
 		s.t.Fatal(err)
 	}
-	host := s.api + ".execute-api." + region + ".amazonaws.com"
+	// Resolvers must forget the names of earlier associations.
+	if err := s.cluster.AdvanceDNS(s.t.Context(), time.Hour); err != nil {
+		s.t.Fatal(err)
+	}
+	suffix := ".execute-api." + region + ".amazonaws.com"
+	host, alias := s.api+suffix, s.api+"-"+s.endpoint+suffix
 	for _, way := range []struct{ from, address, host, path string }{
-		{s.vpc, s.endpointHost, host, "/prod/pets"},
-		{s.vpc, s.endpointHost, domainName, "/pets"},
-		{"internet", host, host, "/prod/pets"},
+		{s.vpc, s.endpointHost, host, "/prod/pets/"},
+		{s.vpc, s.endpointHost, domainName, "/pets/"},
+		{s.vpc, alias, alias, "/prod/pets/"},
+		{"internet", host, host, "/prod/pets/"},
 	} {
 		client := s.cluster.Client(way.from)
 		client.Transport.(*http.Transport).TLSClientConfig.ServerName = way.host
 		for _, verb := range verbs {
-			for _, isSigned := range []bool{false, true} {
-				r := must(http.NewRequestWithContext(s.t.Context(), verb, "https://"+way.address+way.path, nil))
+			// The second call with the token asks for another pet, which a cached result does not allow.
+			for pet, caller := range []string{"anonymous", "user", "key", "token", "token"} {
+				r := must(http.NewRequestWithContext(s.t.Context(), verb, fmt.Sprint("https://", way.address, way.path, pet), nil))
 				r.Host = way.host
-				all = append(all, s.isAdmitted(client, r, isSigned, way.from == "internet"))
+				s.identify(r, caller)
+				all = append(all, s.isAdmitted(client, r, way.address != s.endpointHost))
 			}
 		}
 		client.CloseIdleConnections()
@@ -198,12 +291,20 @@ func (s *site) admissions() (all []bool) {
 	return all
 }
 
-func (s *site) isAdmitted(client *http.Client, r *http.Request, isSigned, mayLackName bool) bool {
-	if isSigned {
+func (s *site) identify(r *http.Request, caller string) {
+	switch caller {
+	case "user":
 		if err := signer.NewSigner().SignHTTP(r.Context(), s.key, r, emptySHA256, "execute-api", region, time.Now()); err != nil {
 			s.t.Fatal(err)
 		}
+	case "key":
+		r.Header.Set("X-Api-Key", apiKey)
+	case "token":
+		r.Header.Set("X-Token", fmt.Sprint(s.deployments))
 	}
+}
+
+func (s *site) isAdmitted(client *http.Client, r *http.Request, mayLackName bool) bool {
 	response, err := client.Do(r)
 	if err != nil && mayLackName {
 		return false
@@ -212,8 +313,9 @@ func (s *site) isAdmitted(client *http.Client, r *http.Request, isSigned, mayLac
 		s.t.Fatal(err)
 	}
 	defer response.Body.Close()
-	if !slices.Contains([]int{http.StatusOK, http.StatusForbidden}, response.StatusCode) {
-		s.t.Fatalf("%s: got %s", r.URL, response.Status)
+	body := must(io.ReadAll(response.Body))
+	if !slices.Contains([]int{http.StatusOK, http.StatusUnauthorized, http.StatusForbidden}, response.StatusCode) {
+		s.t.Fatalf("%s: got %s: %s", r.URL, response.Status, body)
 	}
 	return response.StatusCode == http.StatusOK
 }

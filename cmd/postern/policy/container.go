@@ -112,7 +112,7 @@ func findInDefinition(root *document.Value) (policyText, error) {
 	if root.Get(policyExtension) == nil {
 		// This is not errNoPolicy, because the API may get its policy from elsewhere.
 		return policyText{}, errors.New("this is an OpenAPI definition, not a policy, " +
-			"and it has no " + policyExtension + " at its top level")
+			"and it has no " + policyExtension + " at its top level; " + withoutPolicy)
 	}
 	at := attachment{describe: func() description { return describeDefinition(root) }}
 	if slices.ContainsFunc(endpointConfigurations(root), hasEndpoints) {

@@ -3,12 +3,10 @@ package policy
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
-	"github.com/posternhq/postern/controlplane/service/apigateway/difference"
 	"github.com/posternhq/postern/controlplane/service/apigateway/openapi"
 	"github.com/posternhq/postern/internal/file/document"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
@@ -19,48 +17,56 @@ const fromExport = "deploy both versions, and pass the output of `aws apigateway
 
 // description holds the settings besides the policy with which a file decides who can call its API.
 type description struct {
+	survey
 	// format names the kind of file.
 	format string
+	// remedy says how to obtain a file without unread parts.
+	remedy string
 	// endpointType is empty if the file does not show the type.
 	endpointType string
 	// isTypeHidden is true if a variable stands for the type.
 	isTypeHidden bool
-	content      *statev1.Deployment
-	// hasMethods is false if the file says nothing about the API's methods, and lacksMethods is true if it takes some from elsewhere.
-	hasMethods, lacksMethods bool
-	// unread holds the parts that may decide access and could not be interpreted. Each key says why, and what to do.
-	unread map[string]string
-}
-
-func (d *description) addUnread(part string, format string, args ...any) {
-	if d.unread == nil {
-		d.unread = map[string]string{}
-	}
-	d.unread[fmt.Sprintf(format, args...)] = part
+	// endpoints lists the VPC endpoints that are associated with the API.
+	endpoints []string
+	// keys maps the value of each API key, or its name if the value is generated, to words for its holders.
+	keys    map[string]string
+	content *statev1.Deployment
+	// hasMethods is false if the file says nothing about the API's methods.
+	hasMethods bool
+	// overrides is the canonical text of the CloudFormation resources that add to the API, or replace a part of it.
+	overrides string
 }
 
 func describeRestAPI(root *document.Value) description {
 	isDisabled, _ := root.Get("disableExecuteApiEndpoint").Bool()
 	return description{
+		survey:       surveyOf(root, restAPISettings),
 		format:       "get-rest-api",
+		remedy:       fromAWS,
 		endpointType: endpointTypeOf(root.Get("endpointConfiguration")),
+		endpoints:    textsOf(root, root.Get("endpointConfiguration").Get("vpcEndpointIds")),
 		content:      &statev1.Deployment{RestApi: &apigatewayv1.RestApi{DisableExecuteApiEndpoint: &isDisabled}},
 	}
 }
 
 func describeDefinition(root *document.Value) description {
-	d := description{format: "OpenAPI", hasMethods: root.Get("paths") != nil}
+	d := description{
+		survey:     surveyOf(root, definitionSettings),
+		format:     "OpenAPI",
+		remedy:     "bundle each definition into one file, or " + fromExport,
+		hasMethods: root.Get("paths") != nil,
+	}
 	for _, configuration := range endpointConfigurations(root) {
 		d.endpointType = cmp.Or(d.endpointType, endpointTypeOf(configuration))
 		if hasEndpoints(configuration) {
 			d.endpointType = cmp.Or(d.endpointType, "PRIVATE")
 		}
 	}
-	const unreadable = "The definitions differ in more than their policies, and cannot be read in full (%s); " + fromExport + "."
 	definition, err := openapi.New(root)
 	if err == nil {
 		api := definition.API(openapi.Options{OnlyAccess: true, NoDocumentation: true})
 		d.content = api.Content
+		d.endpoints = api.Content.GetRestApi().GetEndpointConfiguration().GetVpcEndpointIds()
 		if len(api.Errors) == 0 {
 			return d
 		}
@@ -68,28 +74,14 @@ func describeDefinition(root *document.Value) description {
 	}
 	problem := err.Error()
 	if located, ok := errors.AsType[*document.Error](err); ok {
-		// The line is left out, because it depends on the length of the policy.
+		// The line is left out, so that the same problem in both files is reported once.
 		problem = located.Message
 	}
-	d.lacksMethods = true
-	d.addUnread(withoutPolicy(root), unreadable, problem)
-	return d
-}
-
-// withoutPolicy returns the canonical text of an OpenAPI definition or a serverless.yml, apart from its policy.
-func withoutPolicy(v *document.Value) string {
-	var parts []string
-	for _, f := range v.Fields {
-		switch f.Key {
-		case policyExtension, "resourcePolicy":
-		case "provider", "apiGateway":
-			parts = append(parts, f.Key+":"+f.Value.Text+withoutPolicy(f.Value))
-		default:
-			parts = append(parts, f.Key+":"+f.Value.Canonical())
-		}
+	// A fragment that has only a policy needs no version.
+	if d.hasMethods || definition != nil {
+		d.unread = cmp.Or(d.unread, problem)
 	}
-	slices.Sort(parts)
-	return "{" + strings.Join(parts, ",") + "}"
+	return d
 }
 
 // statedAlsoBy returns the part of the content that can be compared with another file. Files of one format have the same
@@ -111,64 +103,35 @@ func (d description) statedAlsoBy(other description) *statev1.Deployment {
 	return content
 }
 
-// surroundings is the comparison of two files apart from their policies.
-type surroundings struct {
-	// access lists the changes of access.
-	access []difference.Access
-	// doubts contains a sentence for each difference whose effect is unknown.
-	doubts []string
-	// compared names the settings that both files state.
-	compared []string
+// showsAllMethods reports whether the description has the authorization of each of the API's methods.
+func (d description) showsAllMethods() bool {
+	return d.hasMethods && d.unread == "" && d.overrides == ""
 }
 
-// compareSurroundings compares the settings of two files that each describe an API. isKindGiven is true if the user has
-// named the kind of the API.
-func compareSurroundings(oldFile, newFile policyFile, isKindGiven bool) (s surroundings) {
-	if oldFile.describe == nil || newFile.describe == nil {
-		return s
+// namesEndpoints reports whether the file states endpoints by their IDs, so that a file of another format can be compared with it.
+func (d description) namesEndpoints() bool {
+	isComputed := func(id string) bool { return !strings.HasPrefix(id, "vpce-") }
+	return len(d.endpoints) > 0 && !slices.ContainsFunc(d.endpoints, isComputed)
+}
+
+// callersByEndpoint maps each associated endpoint to words for the callers who depend on the association.
+func (d description) callersByEndpoint() map[string]string {
+	callers := map[string]string{}
+	for _, id := range d.endpoints {
+		callers[id] = "callers of the host name that the association with " + id + " creates"
 	}
-	old, changed := oldFile.describe(), newFile.describe()
-	switch {
-	case old.endpointType != "" && changed.endpointType != "":
-		s.compared = append(s.compared, "the endpoint type")
-		s.access = changeOfType(old.endpointType, changed.endpointType)
-	case old.endpointType == changed.endpointType:
-	case old.isTypeHidden || changed.isTypeHidden:
-		s.doubts = append(s.doubts, "A variable hides the API's endpoint type in one file; "+fromServerless+".")
-	case old.format != changed.format:
-	case changed.endpointType == "":
-		s.doubts = append(s.doubts, "The new file no longer shows that the API is "+old.endpointType+".")
-	case !isKindGiven:
-		s.doubts = append(s.doubts, "Only the new file shows the API's endpoint type. If the type stays the same, name it with --kind.")
-	}
-	s.access = append(s.access, difference.AccessOf(old.statedAlsoBy(changed), changed.statedAlsoBy(old))...)
-	if old.hasMethods && changed.hasMethods && !old.lacksMethods && !changed.lacksMethods {
-		s.compared = append(s.compared, "the methods' authorization")
-	}
-	if old.format != changed.format && (!old.hasMethods || !changed.hasMethods) {
-		return s
-	}
-	reasons := slices.AppendSeq(slices.Collect(maps.Keys(old.unread)), maps.Keys(changed.unread))
-	slices.Sort(reasons)
-	for _, reason := range slices.Compact(reasons) {
-		if old.unread[reason] != changed.unread[reason] {
-			s.doubts = append(s.doubts, reason)
+	return callers
+}
+
+// methodsWithKeys returns the names of the methods that require an API key.
+func (d description) methodsWithKeys() []string {
+	names := map[string]bool{}
+	for _, resource := range d.content.GetResources() {
+		for verb, method := range resource.GetResourceMethods() {
+			if method.GetApiKeyRequired() {
+				names[verb+" "+resource.GetPath()] = true
+			}
 		}
 	}
-	return s
-}
-
-// changeOfType describes who gains or loses access if an API's endpoint type changes.
-func changeOfType(from, to string) []difference.Access {
-	effect := difference.Unclear
-	switch {
-	case from == to:
-		return nil
-	case from == "PRIVATE":
-		effect = difference.Gain
-	case to == "PRIVATE":
-		effect = difference.Lose
-	}
-	who := fmt.Sprintf("callers on the internet, because the endpoint type changes from %s to %s", from, to)
-	return []difference.Access{{Effect: effect, Who: who, Methods: []string{"all methods"}}}
+	return slices.Sorted(maps.Keys(names))
 }

@@ -20,6 +20,9 @@ func TestSurroundings(t *testing.T) {
 		return definition("security: [{a: []}]", "components: {securitySchemes: {a: {type: apiKey, name: A, x-amazon-apigateway-authtype: custom, "+
 			"x-amazon-apigateway-authorizer: {type: token, authorizerUri: "+uri+"}}}}")
 	}
+	pool := func(scopes string) string {
+		return "authorizer: {name: a, arn: 'arn:aws:cognito-idp:b', scopes: [" + scopes + "]}"
+	}
 	const (
 		iam       = "x-amazon-apigateway-auth: {type: AWS_IAM}"
 		endpoints = "x-amazon-apigateway-endpoint-configuration: {vpcEndpointIds: [a]}"
@@ -38,17 +41,46 @@ func TestSurroundings(t *testing.T) {
 		"equal in two formats":    {old: definition(iam, ""), changed: service("", "authorizer: {type: aws_iam}", "")},
 		"an authorizer's cache": {
 			old: service("", "authorizer: a", ""), changed: service("", "authorizer: {name: a, resultTtlInSeconds: 0}", ""),
+			access: "no longer cached",
 		},
+		"a longer cache": {old: service("", "authorizer: a", ""), changed: service("", "authorizer: {name: a, resultTtlInSeconds: 900}", "")},
 		"an authorizer's function": {
 			old:     service("", "authorizer: {name: a, arn: b}", ""),
 			changed: service("", "authorizer: {name: a, arn: c}", ""),
 			access:  "has changed",
 		},
 		"an authorizer's scopes": {
-			old: service("", "authorizer: {name: a, scopes: [b]}", ""), changed: service("", "authorizer: a", ""), access: "the scope b",
+			old: service("", pool("b, c"), ""), changed: service("", pool("c"), ""), access: "lost by callers with a token for the authorizer a and only the scope b",
 		},
-		"a preflight method":    {old: service("", "", ""), changed: service("", "cors: true", ""), access: "OPTIONS /a"},
-		"an unchanged variable": {old: service("", variable, "custom: {a: b}"), changed: service("", variable, "custom: {a: b}")},
+		"reordered scopes":      {old: service("", pool("b, c"), ""), changed: service("", pool("c, b"), "")},
+		"a key without methods": {old: service("apiKeys: [a],", "", ""), changed: service("", "", "")},
+		"a key in a plan": {
+			old:     service("apiKeys: [{free: [a, b]}],", "private: true", ""),
+			changed: service("apiKeys: [{free: [a]}],", "private: true", ""),
+			access:  "lost by callers with the API key b [GET /a]",
+		},
+		"a key for each stage": {
+			old:     service(`apiKeys: ["${self:service}-${sls:stage}"],`, "private: true", ""),
+			changed: service(`apiKeys: ["a-${sls:stage}"],`, "private: true", ""),
+		},
+		"a quota":                     {old: service("", "", ""), changed: service("usagePlan: {quota: {limit: 0}},", "", ""), doubt: "provider.usagePlan"},
+		"an unknown setting":          {old: service("", "later: a", ""), changed: service("", "later: b", ""), doubt: "functions.f.events[0].http.later"},
+		"the same unknown setting":    {old: service("", "later: a", ""), changed: service("runtime: b,", "later: a", "")},
+		"an included unknown setting": {old: service("", "", "later: ${file(a)}"), changed: service("", "", "later: ${file(a)}"), doubt: "${file(a)}"},
+		"an unknown extension":        {old: definition("", ""), changed: definition("x-amazon-apigateway-later: a", ""), doubt: "paths./a.get.x-amazon"},
+		"another tool's extension":    {old: definition("", ""), changed: definition("x-internal: true", "")},
+		"the source of keys":          {old: private, changed: strings.Replace(private, "id: a", "apiKeySource: AUTHORIZER", 1), doubt: "apiKeySource"},
+		"included components": {
+			old: definition("", "components: {$ref: a.yml}"), changed: definition("", "components: {$ref: a.yml}"), doubt: "components depends on a.yml",
+		},
+		"included schemas": {old: definition("", "components: {schemas: {$ref: a.yml}}"), changed: definition("responses: {$ref: b.yml}", "")},
+		"references in a circle": {
+			old: service("", own, `custom: {a: ["${self:custom.a}"]}`), changed: service("", own, `custom: {a: "${self:custom.a}b"}`), doubt: "serverless print",
+		},
+		"a preflight method": {old: service("", "", ""), changed: service("", "cors: true", ""), access: "OPTIONS /a"},
+		"an unchanged variable": {
+			old: service("", variable, "custom: {a: b}"), changed: service("", variable, "custom: {a: b}"), doubt: "serverless print",
+		},
 		"a changed variable": {
 			old: service("", variable, "custom: {a: b}"), changed: service("", variable, "custom: {a: c}"), doubt: "serverless print",
 		},
@@ -77,8 +109,8 @@ func TestSurroundings(t *testing.T) {
 		"an added table": {
 			old: service("", "", ""), changed: service("", "", "resources: {Resources: {A: {Type: AWS::DynamoDB::Table}}}"),
 		},
-		"lost endpoints":         {old: definition("", endpoints), changed: definition("", ""), doubt: "no longer shows"},
-		"added endpoints":        {old: definition("", ""), changed: definition("", endpoints), doubt: "--kind"},
+		"lost endpoints":         {old: definition("", endpoints), changed: definition("", ""), access: "lost", doubt: "no longer shows"},
+		"added endpoints":        {old: definition("", ""), changed: definition("", endpoints), access: "gained", doubt: "--kind"},
 		"a variable in the file": {old: service("", "authorizer: aws_iam", ""), changed: service("", own, "custom: {a: aws_iam}")},
 		"another tag": {
 			old:     service("", "authorizer: {authorizerId: !Ref a }", ""),

@@ -21,7 +21,8 @@ type diffCmd struct {
 	Context       string   `once:"" help:"Compare only requests with the values in this file: a request as for policy eval, in which every member is optional and an empty list means an absent key." placeholder:"FILE"`
 	Under         string   `once:"" help:"Compare only requests for resources whose ARN begins with this text." placeholder:"ARN"`
 	Anonymous     bool     `help:"Compare only requests by anonymous callers."`
-	Authorization []string `env:"-" enum:"NONE,AWS_IAM,CUSTOM,COGNITO_USER_POOLS,JWT" help:"Authorization types of the API's methods: NONE, AWS_IAM, CUSTOM, COGNITO_USER_POOLS or JWT. By default, all are considered." placeholder:"TYPE"`
+	Authorization []string `env:"-" enum:"NONE,AWS_IAM,CUSTOM,COGNITO_USER_POOLS,JWT" help:"Authorization types of the API's methods: NONE, AWS_IAM, CUSTOM, COGNITO_USER_POOLS or JWT. By default, those in the files, or else all." placeholder:"TYPE"`
+	OnlyPolicies  bool     `help:"Compare only the policies, even if both files describe a whole API."`
 	ExitCode      bool     `name:"exit-code" help:"Exit with 1 unless it is proven that no caller's access changes."`
 	kindFlag
 }
@@ -38,13 +39,14 @@ Examples:
 
 With --exit-code, the exit code is 1 unless the result is equal, or 2 if evidence is missing. Unless
 --kind or a file says that the API is private, requests from the internet count too. If both files describe
-an API, its endpoint type and its methods' authorization must stay the same too.
+an API, the rest of the files must admit the same callers too. The exit code is 2 if such a file
+includes a part that can decide access, or if the files differ in a setting whose effect is unknown.
 
 With --live, the command counts the real requests that would be newly allowed or denied. An edge records the last 32
 allowed and 32 denied requests of each stage.`
 }
 
-const onlyPolicies = "To compare only the policies, save each policy as a file of its own."
+const onlyPolicies = "To compare only the policies, add --only-policies."
 
 func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if c.Live != "" {
@@ -81,6 +83,10 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 		}
 		found.warn(0, found.checker.CheckPartial(options.Given))
 	}
+	var rest surroundings
+	if _, isKindGiven := kinds[c.Kind]; !c.OnlyPolicies {
+		rest = compareSurroundings(oldFile, newFile, isKindGiven)
+	}
 	var gate evidence.Result
 	switch domain := c.domain(oldFile, newFile); {
 	case domain != "":
@@ -89,6 +95,9 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 		err = cli.Usagef("the domain name lacks its domainNameArn; pass that ARN as --under")
 	default:
 		options.Attachment = c.attachment(g, oldFile, newFile)
+		if len(c.Authorization) == 0 {
+			options.Attachment.Authorizations = rest.authorizations
+		}
 		selectAPI(g, &options, &gate, oldFile, newFile)
 	}
 	if err != nil {
@@ -98,8 +107,6 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err != nil {
 		return err
 	}
-	_, isKindGiven := kinds[c.Kind]
-	rest := compareSurroundings(oldFile, newFile, isKindGiven)
 	answer := newDiffAnswer(result, diff.Subject(old, changed, options), rest)
 	answer.print(g)
 	switch {

@@ -19,6 +19,9 @@ const (
 	fromAWS       = "deploy it, and pass the output of `aws apigateway get-rest-api --rest-api-id ID`"
 	fromTemplate  = "to obtain its policy with all values, " + fromAWS + "; `postern check -- COMMAND` judges a whole project"
 	fromTerraform = "to obtain its policy, print it with `terraform output -raw NAME` or `terraform console`, or " + fromAWS
+	fromPlan      = "to obtain one of its policies, run `terraform show -json PLAN | " +
+		"jq -r '.resource_changes[] | select(.address == \"ADDRESS\").change.after.policy'`, with before for the old one, or " + fromAWS
+	withoutPolicy = "if the API has no policy yet, pass an empty file, such as /dev/null, to policy diff"
 )
 
 // hclStart matches the lines with which Terraform writes a policy.
@@ -26,6 +29,9 @@ var hclStart = pattern.Lazy(`(?m)^\s*((\w+\s*=\s*)?(jsonencode\(|<<)|(resource|d
 
 // unquotedExpression matches a value that Terraform's templatefile substitutes.
 var unquotedExpression = pattern.Lazy(`"\s*:\s*\$\{`)
+
+// expressionInList matches such a value in a list in brackets, where YAML does not allow braces without quotes.
+var expressionInList = pattern.Lazy(`([\[,]\s*)(\$\{[^{}\n]*\})`)
 
 var yamlStart = pattern.Lazy(`(?m)^(Statement|openapi|swagger|provider|resourcePolicy|x-amazon-apigateway-policy):`)
 
@@ -91,12 +97,28 @@ func findPolicy(text []byte) (policyText, error) {
 		return policyText{json: found, attachment: attachment{isQuoted: isQuoted}}, err
 	case root.Get("Resources") != nil:
 		return policyText{}, errors.New("this is a CloudFormation template, not a policy: " + fromTemplate)
+	case root.Get("format_version") != nil && root.Get("terraform_version") != nil:
+		return policyText{}, errors.New("this is a Terraform plan or state, not a policy: " + fromPlan)
 	case hclStart().Match(start):
 		return policyText{}, errors.New("this is Terraform's HCL, not a policy: " + fromTerraform)
 	case syntaxErr != nil && (yamlStart().Match(start) || errors.Is(syntaxErr, document.ErrAliasesTooLarge)):
-		return policyText{}, syntaxErr
+		return policyText{}, withExpression(syntaxErr, text)
 	}
 	return policyText{json: text}, nil
+}
+
+// withExpression adds the cause to a syntax error that disappears if the expressions in lists are quoted.
+func withExpression(syntaxErr error, text []byte) error {
+	match := expressionInList().FindSubmatch(text)
+	if match == nil {
+		return syntaxErr
+	}
+	quoted := expressionInList().ReplaceAll(text, []byte(`$1"$2"`))
+	if _, err := document.Parse(quoted, len(quoted)); err != nil && err.Error() == syntaxErr.Error() {
+		return syntaxErr
+	}
+	return fmt.Errorf("%w: YAML does not allow %s in a list without quotes; quote it, or pass the rendered template, "+
+		"as `terraform console` prints it for templatefile", syntaxErr, match[2])
 }
 
 func embeddedPolicy(v *document.Value) ([]byte, error) {

@@ -7,13 +7,9 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/internal/file/document"
-	"github.com/posternhq/postern/internal/pattern"
 )
 
 const fromServerless = "pass the output of `serverless print`"
-
-// serverlessVariable matches the start of a value that the Serverless Framework substitutes.
-var serverlessVariable = pattern.Lazy(`\$\{\s*((self|opt|env|param|sls|ssm|cf|file)[:(.]|aws:(accountId|region)\b)[^}"]{0,100}\}?`)
 
 // serverlessStatements returns the statements in a serverless.yml, or in the part of one that is below provider.
 func serverlessStatements(root *document.Value) *document.Value {
@@ -49,7 +45,7 @@ func findInServerless(root *document.Value) (policyText, error) {
 	statements := serverlessStatements(root)
 	if statements == nil {
 		return policyText{}, errors.New("this Serverless configuration has no provider.apiGateway.resourcePolicy; " +
-			"if its policy is under resources, save that policy as a file of its own, or " + fromAWS)
+			"if its policy is under resources, save that policy as a file of its own, or " + fromAWS + "; " + withoutPolicy)
 	}
 	w := alignedJSON{line: 1, column: 1}
 	w.write(`{"Version":"2012-10-17","Statement":`)
@@ -63,20 +59,4 @@ func findInServerless(root *document.Value) (policyText, error) {
 		at.describe = func() description { return describeServerless(root) }
 	}
 	return policyText{json: w.out, attachment: at}, err
-}
-
-// ownVariable matches a value that is only a reference to another value in the same file.
-var ownVariable = pattern.Lazy(`^\$\{\s*self:([\w.-]+)\s*\}$`)
-
-// resolved follows one such reference. It returns any other value unchanged.
-func resolved(root, v *document.Value) *document.Value {
-	match := ownVariable().FindStringSubmatch(textOf(v))
-	if match == nil {
-		return v
-	}
-	target := root
-	for key := range strings.SplitSeq(match[1], ".") {
-		target = target.Get(key)
-	}
-	return cmp.Or(target, v)
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/service/apigateway/openapi"
 	"github.com/posternhq/postern/internal/file/document"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
@@ -17,48 +18,49 @@ type serverlessReader struct {
 	content *statev1.Deployment
 	// preflights holds the methods that the setting cors adds.
 	preflights []*apigatewayv1.Resource
-	// variable is the first variable in a setting that decides access.
-	variable string
-	// isIncomplete is true if a variable stands for a whole section, function or event.
-	isIncomplete bool
 }
 
 func describeServerless(root *document.Value) description {
 	r := &serverlessReader{root: root, content: &statev1.Deployment{}}
 	provider := cmp.Or(root.Get("provider"), root)
-	hasVariableType := serverlessVariable().MatchString(r.text(provider.Get("endpointType")))
 	gateway := provider.Get("apiGateway")
 	r.content.RestApi = &apigatewayv1.RestApi{
 		DisableExecuteApiEndpoint: new(r.isTrue(gateway.Get("disableDefaultEndpoint"))),
 		ApiKeySource:              new(strings.ToUpper(r.text(gateway.Get("apiKeySourceType")))),
 	}
 	// The plugin for Step Functions adds its events to the same API.
-	for _, function := range slices.Concat(r.entries(root.Get("functions")), r.entries(root.Get("stepFunctions").Get("stateMachines"))) {
-		for _, event := range r.entries(r.section(function.Value).Get("events")) {
+	stateMachines := resolved(root, root.Get("stepFunctions")).Get("stateMachines")
+	for _, function := range slices.Concat(r.entries(root.Get("functions")), r.entries(stateMachines)) {
+		for _, event := range r.entries(resolved(root, function.Value).Get("events")) {
 			if event.Key == "http" {
 				r.readEvent(resolved(root, event.Value))
 			}
 		}
 	}
-	// The comparison takes the last method of a name, which must be an event's own.
+	// The comparison takes the last method or authorizer of a name, as the framework does. That method must be an event's own.
 	r.content.Resources = slices.Concat(r.preflights, r.content.Resources)
 	d := description{
+		survey:       surveyOf(root, serverlessSettings),
 		format:       "serverless.yml",
+		remedy:       fromServerless,
 		endpointType: serverlessEndpointType(root),
-		isTypeHidden: hasVariableType,
+		isTypeHidden: serverlessVariable().MatchString(r.text(provider.Get("endpointType"))),
+		endpoints:    textsOf(root, provider.Get("vpcEndpointIds")),
+		keys:         map[string]string{},
 		content:      r.content,
 		hasMethods:   root.Get("functions") != nil || root.Get("service") != nil,
-		lacksMethods: r.isIncomplete,
 	}
-	if overrides := r.overrides(); overrides != "" {
-		d.addUnread(overrides, "The API's entries under resources differ, and are not compared; %s.", fromExport)
+	if provider == root {
+		d.survey = surveyOf(root, providerSettings)
 	}
-	if id := gateway.Get("restApiId"); id != nil {
-		d.addUnread(id.Canonical(), "The files have different values of restApiId, so they describe different APIs.")
+	r.readKeys(d.keys, cmp.Or(gateway.Get("apiKeys"), provider.Get("apiKeys")), true)
+	var overrides []string
+	for _, f := range r.overrides() {
+		d.requireValues(f.Key, f.Value)
+		overrides = append(overrides, f.Key+":"+expanded(root, f.Value.Canonical()))
 	}
-	if r.variable != "" {
-		d.addUnread(withoutPolicy(root), "The variable %s may change who can call the API; %s.", r.variable, fromServerless)
-	}
+	slices.Sort(overrides)
+	d.overrides = strings.Join(overrides, ",")
 	return d
 }
 
@@ -72,51 +74,53 @@ func (r *serverlessReader) resources() (all []document.Field) {
 	return all
 }
 
-// overrides returns the canonical text of the resources with which a file adds to its API, or replaces a part of it.
-func (r *serverlessReader) overrides() string {
-	var all []string
-	for _, f := range r.resources() {
-		kind, isOfGateway := strings.CutPrefix(textOf(f.Value.Get("Type")), "AWS::ApiGateway::")
-		if isOfGateway && kind != "GatewayResponse" || kind == "" && strings.HasPrefix(f.Key, "ApiGateway") {
-			all = append(all, f.Key+":"+r.text(&document.Value{Text: f.Value.Canonical()}))
+// overrides returns the resources with which a file adds to its API or to the way there, or replaces a part of the API.
+func (r *serverlessReader) overrides() []document.Field {
+	return slices.DeleteFunc(r.resources(), func(f document.Field) bool {
+		switch kind := r.text(resolved(r.root, f.Value).Get("Type")); kind {
+		case "":
+			return !strings.Contains(f.Key, "ApiGateway")
+		case "AWS::ApiGateway::GatewayResponse", "AWS::ApiGateway::Model", "AWS::ApiGateway::RequestValidator":
+			return true
+		case "AWS::EC2::VPCEndpoint", "AWS::WAFv2::WebACL", "AWS::WAFv2::WebACLAssociation":
+			return false
+		default:
+			return !strings.HasPrefix(kind, "AWS::ApiGateway::")
 		}
-	}
-	slices.Sort(all)
-	return strings.Join(all, ",")
+	})
 }
 
-// text returns the text of a scalar, and notes a variable in it.
-func (r *serverlessReader) text(v *document.Value) string {
-	text := textOf(resolved(r.root, v))
-	for _, variable := range serverlessVariable().FindAllString(text, -1) {
-		// The region and the account are the same for both files.
-		if !strings.HasPrefix(variable, "${aws:") {
-			r.variable = cmp.Or(r.variable, variable)
-		}
-	}
-	return text
-}
+func (r *serverlessReader) text(v *document.Value) string { return valueOf(r.root, v) }
 
 func (r *serverlessReader) isTrue(v *document.Value) bool {
 	return strings.EqualFold(r.text(v), "true")
 }
 
-// section returns a value that should be a list or a map, and notes a variable in its place. The result is never nil.
-func (r *serverlessReader) section(v *document.Value) *document.Value {
-	if r.text(v) != "" {
-		r.isIncomplete = true
-	}
-	return cmp.Or(resolved(r.root, v), &document.Value{})
-}
-
 // entries returns the entries of a map, or of all maps in a list, which is how a project splits a section among files.
 func (r *serverlessReader) entries(v *document.Value) []document.Field {
-	v = r.section(v)
+	v = cmp.Or(resolved(r.root, v), &document.Value{})
 	all := slices.Clone(v.Fields)
 	for _, item := range v.Items {
-		all = append(all, r.section(item).Fields...)
+		all = append(all, resolved(r.root, item).Fields...)
 	}
 	return all
+}
+
+// readKeys adds the enabled keys of a list. An item is a name, a map, or, if mayHavePlans is true, a usage plan with its own list.
+func (r *serverlessReader) readKeys(keys map[string]string, list *document.Value, mayHavePlans bool) {
+	for _, key := range cmp.Or(resolved(r.root, list), &document.Value{}).Items {
+		name := cmp.Or(r.text(key), r.text(key.Get("name")))
+		switch id := cmp.Or(r.text(key.Get("value")), name); {
+		case strings.EqualFold(r.text(key.Get("enabled")), "false"):
+		case id != "":
+			// The value is a secret, so it is never printed.
+			keys[id] = "callers with the API key " + cmp.Or(name, "that has no name")
+		case mayHavePlans:
+			for _, plan := range key.Fields {
+				r.readKeys(keys, plan.Value, false)
+			}
+		}
+	}
 }
 
 // readEvent adds the methods of an event, which is a map, or a string such as "GET pets".
@@ -126,7 +130,7 @@ func (r *serverlessReader) readEvent(event *document.Value) {
 	path = "/" + strings.Trim(cmp.Or(path, r.text(event.Get("path"))), "/")
 	method := &apigatewayv1.Method{ApiKeyRequired: new(r.isTrue(event.Get("private")))}
 	r.authorize(method, resolved(r.root, event.Get("authorizer")))
-	if cors := event.Get("cors"); !cors.IsNull() && cors.Text != "false" {
+	if cors := resolved(r.root, event.Get("cors")); !cors.IsNull() && cors.Text != "false" {
 		preflight := &apigatewayv1.Resource{Path: &path, ResourceMethods: map[string]*apigatewayv1.Method{"OPTIONS": {}}}
 		r.preflights = append(r.preflights, preflight)
 	}
@@ -134,47 +138,50 @@ func (r *serverlessReader) readEvent(event *document.Value) {
 	r.content.Resources = append(r.content.Resources, &apigatewayv1.Resource{Path: &path, ResourceMethods: methods})
 }
 
-// authorize sets a method's authorization. An authorizer is a map, or a string with its name, its ARN or aws_iam.
-func (r *serverlessReader) authorize(method *apigatewayv1.Method, authorizer *document.Value) {
-	if authorizer.IsNull() {
+// authorize sets a method's authorization. An authorizer is a map, or a string with its function's name, an ARN or aws_iam.
+func (r *serverlessReader) authorize(method *apigatewayv1.Method, v *document.Value) {
+	if v.IsNull() {
 		return
 	}
-	name := cmp.Or(r.text(authorizer), r.text(authorizer.Get("name")))
-	if authorizer.CallsFunction() {
-		name = authorizer.Canonical()
-	}
-	if strings.EqualFold(cmp.Or(r.text(authorizer.Get("type")), name), "aws_iam") {
+	target := cmp.Or(r.text(v), r.text(v.Get("authorizerId")), r.text(v.Get("arn")), r.text(v.Get("name")))
+	kind := strings.ToUpper(r.text(v.Get("type")))
+	if strings.EqualFold(cmp.Or(kind, target), "aws_iam") {
 		method.AuthorizationType = new("AWS_IAM")
 		return
 	}
-	method.AuthorizationType = new("CUSTOM")
-	settings := &document.Value{Kind: document.Map}
-	for _, f := range authorizer.Fields {
-		switch f.Key {
-		case "name", "resultTtlInSeconds":
-		case "scopes":
-			method.AuthorizationType = new("COGNITO_USER_POOLS")
-			method.AuthorizationScopes = &awsv1.StringList{}
-			for _, scope := range r.section(f.Value).Items {
-				method.AuthorizationScopes.Values = append(method.AuthorizationScopes.Values, cmp.Or(r.text(scope), scope.Canonical()))
+	if strings.HasPrefix(target, "arn:") && strings.Contains(target, ":cognito-idp:") {
+		kind = "COGNITO_USER_POOLS"
+	}
+	authorizer := &apigatewayv1.Authorizer{
+		Name:                         new(cmp.Or(r.text(v.Get("name")), target)),
+		Type:                         new(cmp.Or(kind, "TOKEN")),
+		AuthorizerUri:                new(r.codeOf(target)),
+		IdentitySource:               new(r.text(v.Get("identitySource"))),
+		IdentityValidationExpression: new(r.text(v.Get("identityValidationExpression"))),
+	}
+	isUncached := r.text(v.Get("resultTtlInSeconds")) == "0"
+	if isUncached {
+		authorizer.AuthorizerResultTtlInSeconds = new(int32(0))
+	}
+	if authorizer.GetIdentitySource() == "" && (kind != "REQUEST" || !isUncached) {
+		authorizer.IdentitySource = new("method.request.header.Authorization")
+	}
+	method.AuthorizationType = new(openapi.AuthorizationType(authorizer))
+	method.AuthorizerId = authorizer.Name
+	method.AuthorizationScopes = &awsv1.StringList{Values: textsOf(r.root, v.Get("scopes"))}
+	r.content.Authorizers = append(r.content.Authorizers, authorizer)
+}
+
+// codeOf returns what identifies an authorizer's code. The name of one of the file's functions does not matter, but what it runs does.
+func (r *serverlessReader) codeOf(target string) string {
+	for _, f := range r.entries(r.root.Get("functions")) {
+		if f.Key == target {
+			code := ""
+			for _, key := range []string{"handler", "image", "environment"} {
+				code += resolved(r.root, resolved(r.root, f.Value).Get(key)).Canonical()
 			}
-		default:
-			settings.Fields = append(settings.Fields, document.Field{Key: f.Key, Value: resolved(r.root, f.Value)})
+			return expanded(r.root, code)
 		}
 	}
-	encoded := r.text(&document.Value{Text: settings.Canonical()})
-	method.AuthorizerId = new(cmp.Or(name, encoded))
-	// Events can give one name different settings, so the authorizer has all of them.
-	for _, earlier := range r.content.Authorizers {
-		if earlier.GetName() == method.GetAuthorizerId() {
-			if !strings.Contains(earlier.GetAuthorizerUri(), encoded) {
-				*earlier.AuthorizerUri += encoded
-			}
-			return
-		}
-	}
-	r.content.Authorizers = append(r.content.Authorizers, &apigatewayv1.Authorizer{
-		Name:          method.AuthorizerId,
-		AuthorizerUri: &encoded,
-	})
+	return target
 }

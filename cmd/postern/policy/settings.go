@@ -1,0 +1,164 @@
+package policy
+
+// A setting is a row in the table of one kind of file. The first row that names a key applies to that key. If a key has no row,
+// and its value differs between two files, the comparison cannot pass.
+type setting struct {
+	// names lists keys, separated by spaces. A final asterisk matches any text.
+	names string
+	role  role
+	// members are the rows for the keys below this one. If the value is a list, they apply to each item.
+	members []setting
+	// usual is the value that an absent key stands for, if the role is mayDecide.
+	usual string
+}
+
+// A role says that a setting is compared, or why the setting cannot decide access.
+type role int
+
+const (
+	// mayDecide is the role of a setting whose effect is unknown, and of every key without a row.
+	mayDecide role = iota
+	// isCompared marks a setting that becomes a part of the description.
+	isCompared
+	// isPolicy marks the policy, which has a comparison of its own.
+	isPolicy
+	// describes marks a name or a text that no request depends on.
+	describes
+	// handlesContent marks a setting that checks, converts or records messages, in the same way for every caller.
+	handlesContent
+	// runsBackend marks a setting of the code or service that gets a call after the gateway has admitted it.
+	runsBackend
+	// controlsTool marks a setting that affects only how a project is built and deployed.
+	controlsTool
+	// isOnlyReferredTo marks a value that has an effect only through a reference, which is followed or doubted where it stands.
+	isOnlyReferredTo
+)
+
+var restAPISettings = []setting{
+	{names: "policy", role: isPolicy},
+	{names: "disableExecuteApiEndpoint", role: isCompared},
+	{names: "endpointConfiguration", members: []setting{{names: "types vpcEndpointIds", role: isCompared}}},
+	// The file has no methods, so it does not show whether any needs a key.
+	{names: "apiKeySource", usual: "HEADER"},
+	{names: "endpointAccessMode", usual: "BASIC"},
+	{names: "id name description version createdDate warnings tags rootResourceId apiStatus* ResponseMetadata", role: describes},
+	{names: "binaryMediaTypes minimumCompressionSize", role: handlesContent},
+}
+
+const extension = "x-amazon-apigateway-"
+
+// withExtensions adds the rows for the extensions that an object of OpenAPI does not list. API Gateway ignores those of other tools.
+func withExtensions(rows ...setting) []setting {
+	return append(rows, setting{names: "x-amazon*"}, setting{names: "x-*", role: describes})
+}
+
+var endpointSettings = setting{
+	names:   extension + "endpoint-configuration",
+	members: []setting{{names: "types vpcEndpointIds disableExecuteApiEndpoint", role: isCompared}},
+}
+
+var schemeSettings = []setting{{names: "*", members: withExtensions(
+	setting{names: "type name in " + extension + "authtype", role: isCompared},
+	setting{names: extension + "authorizer", members: []setting{
+		{names: "type authorizerUri authorizerCredentials authorizerResultTtlInSeconds providerARNs jwtConfiguration", role: isCompared},
+		{names: "identitySource identityValidationExpression", role: isCompared},
+	}},
+	setting{names: "description scheme bearerFormat flow flows authorizationUrl tokenUrl scopes openIdConnectUrl", role: describes},
+)}}
+
+var operationSettings = withExtensions(
+	setting{names: "security " + extension + "auth", role: isCompared},
+	setting{names: "tags summary description externalDocs operationId deprecated schemes callbacks servers", role: describes},
+	setting{names: "parameters requestBody responses consumes produces " + extension + "request-validator", role: handlesContent},
+	setting{names: extension + "integration", role: runsBackend},
+)
+
+var definitionSettings = withExtensions(
+	setting{names: policyExtension, role: isPolicy},
+	setting{names: "security " + extension + "api-key-source", role: isCompared},
+	endpointSettings,
+	setting{names: extension + "endpoint-access-mode", usual: "BASIC"},
+	setting{names: "securityDefinitions", members: schemeSettings},
+	setting{names: "components", members: withExtensions(
+		setting{names: "securitySchemes", members: schemeSettings},
+		setting{names: "schemas responses parameters requestBodies headers", role: handlesContent},
+		setting{names: "examples links callbacks", role: describes},
+		setting{names: extension + "integrations", role: runsBackend},
+	)},
+	setting{names: "paths", members: withExtensions(setting{names: "/*", members: withExtensions(
+		setting{names: "get put post delete options head patch " + extension + "any-method", members: operationSettings},
+		setting{names: "summary description servers trace", role: describes},
+		setting{names: "parameters", role: handlesContent},
+	)})},
+	// An import ignores the base path unless an option says otherwise.
+	setting{names: "servers", members: withExtensions(endpointSettings, setting{names: "url description variables", role: describes})},
+	setting{names: "openapi swagger info tags externalDocs host basePath schemes", role: describes},
+	setting{names: extension + "documentation " + extension + "importexport-version", role: describes},
+	setting{names: "definitions parameters responses consumes produces", role: handlesContent},
+	setting{names: extension + "request-validator* " + extension + "gateway-responses", role: handlesContent},
+	setting{names: extension + "binary-media-types " + extension + "minimum-compression-size", role: handlesContent},
+)
+
+var providerSettings = []setting{
+	{names: "resourcePolicy", role: isPolicy},
+	{names: "endpointType vpcEndpointIds apiKeys", role: isCompared},
+	{names: "apiGateway", members: []setting{
+		{names: "resourcePolicy", role: isPolicy},
+		{names: "disableDefaultEndpoint apiKeySourceType apiKeys", role: isCompared},
+		{names: "description shouldStartNameWithService", role: describes},
+		{names: "binaryMediaTypes minimumCompressionSize request metrics", role: handlesContent},
+		{names: "timeoutInMillis", role: runsBackend},
+	}},
+	{names: "stage", usual: "dev"},
+	{names: "region", usual: "us-east-1"},
+	{names: "name apiName tags stackTags", role: describes},
+	{names: "logs logRetentionInDays logDataProtectionPolicy tracing", role: handlesContent},
+	{names: "runtime* architecture memorySize timeout environment layers vpc iam* role* kmsKeyArn kinesis s3", role: runsBackend},
+	{names: "deployment* profile cfnRole ecr versionFunctions pruneFunctionVersions lambdaHashingVersion eventBridge", role: controlsTool},
+	{names: "stackPolicy notificationArns rollbackConfiguration disableRollback deletionProtection", role: controlsTool},
+}
+
+var eventSettings = setting{names: "events", members: []setting{
+	{names: "http", members: []setting{
+		{names: "method path private", role: isCompared},
+		// Only the added method is compared. The gateway admits a call whatever its origin.
+		{names: "cors", members: []setting{{names: "*", role: handlesContent}}},
+		{names: "authorizer", members: []setting{
+			{names: "type name arn authorizerId scopes identitySource identityValidationExpression resultTtlInSeconds", role: isCompared},
+			{names: "managedExternally", usual: "false"},
+		}},
+		{names: "operationId documentation summary description", role: describes},
+		{names: "request response", role: handlesContent},
+		{names: "integration async connectionType connectionId timeoutInMillis action iamRole", role: runsBackend},
+	}},
+	// These events bring no HTTP requests, unlike httpApi, websocket, alb and cloudFront.
+	{names: "schedule s3 sns sqs stream kafka msk activemq rabbitmq iot* alexa* cloudwatch* cognitoUserPool eventBridge", role: runsBackend},
+}}
+
+var serverlessSettings = []setting{
+	{names: "provider", members: providerSettings},
+	{names: "functions", members: []setting{{names: "*", members: []setting{
+		eventSettings,
+		{names: "name description tags", role: describes},
+		// An authorizer's handler, image and environment are compared as a part of the authorizer.
+		{names: "handler image environment runtime* architecture memorySize timeout ephemeralStorageSize layers vpc", role: runsBackend},
+		{names: "role iam* kmsKeyArn awsKmsKeyArn fileSystemConfig reservedConcurrency provisionedConcurrency snapStart", role: runsBackend},
+		{names: "onError destinations maximumEventAge maximumRetryAttempts recursiveLoop durableConfig", role: runsBackend},
+		{names: "logs disableLogs logRetentionInDays logDataProtectionPolicy tracing", role: handlesContent},
+		{names: "package dependsOn versionFunction", role: controlsTool},
+	}}}},
+	{names: "stepFunctions", members: []setting{
+		{names: "stateMachines", members: []setting{{names: "*", members: []setting{eventSettings, {names: "*", role: runsBackend}}}}},
+		{names: "*", role: runsBackend},
+	}},
+	{names: "resources", members: []setting{
+		// serverlessReader.overrides selects the resources that belong to the API.
+		{names: "Resources extensions", members: []setting{{names: "*", members: []setting{{names: "*", role: runsBackend}}}}},
+		{names: "Outputs Description Metadata AWSTemplateFormatVersion", role: describes},
+	}},
+	{names: "custom", members: []setting{{names: "customDomain*"}, {names: "*", role: isOnlyReferredTo}}},
+	{names: "params stages useDotenv", role: isOnlyReferredTo},
+	{names: "layers", role: runsBackend},
+	{names: "org app frameworkVersion package build projectDir configValidationMode variablesResolutionMode", role: controlsTool},
+	{names: "deprecationNotificationMode disabledDeprecations", role: controlsTool},
+}

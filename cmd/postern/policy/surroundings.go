@@ -1,0 +1,124 @@
+package policy
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/posternhq/postern/controlplane/service/apigateway/difference"
+	"github.com/posternhq/postern/dataplane/policy"
+	"github.com/posternhq/postern/internal/display/wording"
+)
+
+var allMethods = []string{"all methods"}
+
+// surroundings is the comparison of two files apart from their policies.
+type surroundings struct {
+	// access lists the changes of access.
+	access []difference.Access
+	// doubts contains a sentence for each part that may change access in an unknown way.
+	doubts []string
+	// compared names the settings that both files state.
+	compared []string
+	// authorizations lists the authorization types of the methods in both files. It is empty unless both show all methods.
+	authorizations []policy.Auth
+}
+
+// compareSurroundings compares the settings of two files that each describe an API. isKindGiven is true if the user has
+// named the kind of the API.
+func compareSurroundings(oldFile, newFile policyFile, isKindGiven bool) (s surroundings) {
+	if oldFile.describe == nil || newFile.describe == nil {
+		return s
+	}
+	old, changed := oldFile.describe(), newFile.describe()
+	isAlike := old.format == changed.format
+	s.compareTypes(old, changed, isKindGiven)
+	if isAlike || old.hasMethods && changed.hasMethods {
+		s.doubtUnread(old)
+		s.doubtUnread(changed)
+		if old.overrides != changed.overrides {
+			s.doubts = append(s.doubts, "The API's entries under resources differ, and are not compared; "+fromExport+".")
+		}
+		// What seems to be missing from one file may have moved into its unread part.
+		if old.unread != changed.unread {
+			return s
+		}
+	}
+	s.access = append(s.access, difference.AccessOf(old.statedAlsoBy(changed), changed.statedAlsoBy(old))...)
+	if isAlike || old.namesEndpoints() && changed.namesEndpoints() {
+		s.compareCallers(old.callersByEndpoint(), changed.callersByEndpoint(), allMethods)
+	}
+	if isAlike {
+		s.compareCallers(old.keys, changed.keys, changed.methodsWithKeys())
+		s.doubtUncompared(old.uncompared, changed.uncompared)
+	}
+	if old.hasMethods && changed.hasMethods {
+		s.compared = append(s.compared, "the methods' authorization")
+	}
+	if old.showsAllMethods() && changed.showsAllMethods() {
+		all := slices.Concat(difference.Authorizations(old.content), difference.Authorizations(changed.content))
+		slices.Sort(all)
+		s.authorizations = slices.Compact(all)
+	}
+	return s
+}
+
+func (s *surroundings) compareTypes(old, changed description, isKindGiven bool) {
+	switch {
+	case old.endpointType != "" && changed.endpointType != "":
+		s.compared = append(s.compared, "the endpoint type")
+		s.access = changeOfType(old.endpointType, changed.endpointType)
+	case old.endpointType == changed.endpointType:
+	case old.isTypeHidden || changed.isTypeHidden:
+		s.doubts = append(s.doubts, "A variable hides the API's endpoint type in one file; "+fromServerless+".")
+	case old.format != changed.format:
+	case changed.endpointType == "":
+		s.doubts = append(s.doubts, "The new file no longer shows that the API is "+old.endpointType+".")
+	case !isKindGiven:
+		s.doubts = append(s.doubts, "Only the new file shows the API's endpoint type. If the type stays the same, name it with --kind.")
+	}
+}
+
+// changeOfType describes who gains or loses access if an API's endpoint type changes.
+func changeOfType(from, to string) []difference.Access {
+	effect := difference.Unclear
+	switch {
+	case from == to:
+		return nil
+	case from == "PRIVATE":
+		effect = difference.Gain
+	case to == "PRIVATE":
+		effect = difference.Lose
+	}
+	who := fmt.Sprintf("callers on the internet, because the endpoint type changes from %s to %s", from, to)
+	return []difference.Access{{Effect: effect, Who: who, Methods: allMethods}}
+}
+
+// compareCallers reports the groups of callers that only one file admits to some methods. The maps' values are words for the groups.
+func (s *surroundings) compareCallers(old, changed map[string]string, methods []string) {
+	report := func(effect difference.Effect, groups, others map[string]string) {
+		for _, id := range slices.Sorted(maps.Keys(groups)) {
+			if others[id] == "" && len(methods) > 0 {
+				s.access = append(s.access, difference.Access{Effect: effect, Who: groups[id], Methods: methods})
+			}
+		}
+	}
+	report(difference.Gain, changed, old)
+	report(difference.Lose, old, changed)
+}
+
+func (s *surroundings) doubtUnread(d description) {
+	doubt := fmt.Sprintf("A part that can decide access is unknown: %s; %s.", d.unread, d.remedy)
+	if d.unread != "" && !slices.Contains(s.doubts, doubt) {
+		s.doubts = append(s.doubts, doubt)
+	}
+}
+
+func (s *surroundings) doubtUncompared(old, changed map[string]string) {
+	places := slices.AppendSeq(slices.Collect(maps.Keys(old)), maps.Keys(changed))
+	places = slices.DeleteFunc(places, func(place string) bool { return old[place] == changed[place] })
+	slices.Sort(places)
+	if places = slices.Compact(places); len(places) > 0 {
+		s.doubts = append(s.doubts, "The files differ in "+wording.ShortList(places)+", whose effect on access is not compared.")
+	}
+}
