@@ -5,11 +5,12 @@ import (
 	"cmp"
 	"errors"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/posternhq/postern/dataplane/policy"
-	"github.com/posternhq/postern/internal/pattern"
 )
 
 // Options restrict a comparison; the zero value compares all requests.
@@ -72,7 +73,9 @@ func Compare(old, new *policy.Document, o Options) (Result, error) {
 
 // placeholder matches the usual ways to mark a value that a tool or a person replaces later: ${name}, ${AWS::Region}, {{name}},
 // <name> and YOUR_NAME. A policy variable has one colon in its name.
-var placeholder = pattern.Lazy(`\$\{(AWS::)?\w[^:{}]*\}|\{\{[^{}]+\}\}|<[\w -]+>|\b[A-Z]+(_[A-Z]+)+\b`)
+var placeholder = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`\$\{(AWS::)?\w[^:{}]*\}|\{\{[^{}]+\}\}|<[\w -]+>|\b[A-Z]+(_[A-Z]+)+\b`)
+})
 
 // run searches in all directions. denyCounts says whether the verdict depends on the kind of a denial.
 func (c *comparison) run(denyCounts bool) Result {
