@@ -13,9 +13,3 @@ const MaxAttempts = maxAttempts
 func (cfg Config) Enter(ctx context.Context, root state.Key) (leave func(), err error) {
 	return cfg.roots.acquire(ctx, root)
 }
-
-// Queues is the number of roots that have a queue.
-func (cfg Config) Queues() int { return len(cfg.roots.queues) }
-
-// AnswerLife is how long the response to an invocation is stored.
-const AnswerLife = responseTTL

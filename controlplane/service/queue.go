@@ -94,3 +94,10 @@ func (q *writeQueues) removeWriter(queue *writeQueue) {
 		}
 	}
 }
+
+// Queues returns the number of root records that have a queue of writers.
+func (cfg Config) Queues() int {
+	cfg.roots.mu.Lock()
+	defer cfg.roots.mu.Unlock()
+	return len(cfg.roots.queues)
+}

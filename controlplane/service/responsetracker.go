@@ -17,9 +17,9 @@ import (
 // leader starts counting from zero, so a change of leader can only extend a record's life.
 
 const (
-	// responseTTL is how long the response to a write is stored for an SDK's automatic retries, which all
+	// ResponseTTL is how long the response to a write is stored for an SDK's automatic retries, which all
 	// carry the same invocation ID. SDKs stop retrying sooner.
-	responseTTL = 8 * time.Minute
+	ResponseTTL = 8 * time.Minute
 	// clientTokenTTL is how long the response for a client token is stored, by the wall clock.
 	clientTokenTTL = 24 * time.Hour
 	// clientTokenGracePeriod is an extra wait before an expired client token is deleted. The wall clock must show the
@@ -81,7 +81,7 @@ func (a *responseTracker) popOutdated(now time.Time) (keys []*statev1.Key) {
 	defer a.mu.Unlock()
 	for len(keys) < evictionsPerWrite && len(a.queue) > 0 {
 		first := a.queue[0]
-		if now.Sub(first.firstSeen) < responseTTL && len(a.queue) < maxStoredResponses && a.bytes < maxStoredResponseBytes {
+		if now.Sub(first.firstSeen) < ResponseTTL && len(a.queue) < maxStoredResponses && a.bytes < maxStoredResponseBytes {
 			break
 		}
 		a.queue, a.bytes = a.queue[1:], a.bytes-first.bytes
@@ -147,7 +147,7 @@ func (a *responseTracker) rebuildAndListExpired(v *state.View, now, instant time
 			if first, ok := seen[key]; ok {
 				k.firstSeen = first
 			}
-			if instant.Sub(k.firstSeen) >= responseTTL {
+			if instant.Sub(k.firstSeen) >= ResponseTTL {
 				expired = append(expired, r.GetKey())
 			}
 			kept = append(kept, k)

@@ -99,7 +99,7 @@ func storeResponse(cfg Config, keys []state.Key, call string, d *Decision[proto.
 		return nil, fmt.Errorf("keep the answer: %w", err)
 	}
 	token := &statev1.Token{
-		Operation: "invocation", Response: encoded, ExpiresAt: cfg.Now().Add(responseTTL).Unix(), Warnings: d.Warnings,
+		Operation: "invocation", Response: encoded, ExpiresAt: cfg.Now().Add(ResponseTTL).Unix(), Warnings: d.Warnings,
 	}
 	// Encrypt the response, because it may contain a secret such as a secret access key.
 	if cfg.Keyring != nil {

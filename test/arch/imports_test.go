@@ -5,7 +5,9 @@ package arch
 
 import (
 	"encoding/json"
+	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -218,6 +220,35 @@ func TestBinaryImportsNoTestCode(t *testing.T) {
 	for _, path := range binary.Deps {
 		if within(path, module+"/test") {
 			t.Errorf("the postern binary imports the test package %s", path)
+		}
+	}
+}
+
+// TestQuickTestsImportNoLargeClients checks the packages outside test/, which `make test` always runs, and those under test/ that it names.
+func TestQuickTestsImportNoLargeClients(t *testing.T) {
+	makefile, err := os.ReadFile("../../Makefile")
+	if err != nil {
+		t.Fatal(err)
+	}
+	names := regexp.MustCompile(`(?m)^QUICK_UNDER_TEST := \$\(addprefix \./test/,(.+)\)$`).FindSubmatch(makefile)
+	if names == nil {
+		t.Fatal("the Makefile no longer defines QUICK_UNDER_TEST as this test expects")
+	}
+	all := packages(t)
+	deps := map[string][]string{}
+	for _, p := range all {
+		deps[p.ImportPath] = p.Deps
+	}
+	for _, p := range all {
+		if name, isSuite := strings.CutPrefix(p.ImportPath, module+"/test/"); isSuite && !slices.Contains(strings.Fields(string(names[1])), name) {
+			continue
+		}
+		for _, imported := range slices.Concat(p.Imports, p.TestImports, p.XTestImports) {
+			for _, client := range []string{"github.com/aws/aws-sdk-go-v2/service/ec2", "github.com/aws/aws-sdk-go-v2/service/iam"} {
+				if imported == client || slices.Contains(deps[imported], client) {
+					t.Errorf("%s needs %s, which adds a minute to the first `make test`: use gRPC or plain HTTP", p.ImportPath, client)
+				}
+			}
 		}
 	}
 }

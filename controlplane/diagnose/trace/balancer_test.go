@@ -53,7 +53,7 @@ func TestRequestAtListener(t *testing.T) {
 		p := traced.newPath("10.1.0.4")
 		arrived := &forwarding{trace: traced, source: netip.MustParseAddr("10.1.0.9")}
 		ok(arrived.chooseRule(p, listener))
-		conclude(traced.response)
+		Conclude(traced.response)
 		summary := traced.response.GetSummary()
 		detail := p.GetHops()[len(p.GetHops())-1].GetDetail()
 		if p.GetStatus() != row.status || !strings.HasPrefix(summary, row.summary) || !strings.Contains(detail, row.detail) {

@@ -161,7 +161,7 @@ func (t *trace) addDoubts() {
 		doubts = slices.DeleteFunc(doubts, func(d leniency.Doubt) bool { return d.Name == string(mark.PublicSource) })
 	}
 	for _, p := range t.response.GetPaths() {
-		doubts = append(doubts, doubtsOfPath(p)...)
+		doubts = append(doubts, DoubtsOfPath(p)...)
 	}
 	slices.SortFunc(doubts, func(a, b leniency.Doubt) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Text, b.Text)) })
 	for _, d := range slices.Compact(doubts) {
@@ -173,8 +173,8 @@ func (t *trace) addDoubts() {
 	}
 }
 
-// doubtsOfPath returns the doubts that follow from the hops of a path.
-func doubtsOfPath(p *adminv1.ConnectionPath) (doubts []leniency.Doubt) {
+// DoubtsOfPath returns the doubts that follow from the hops of a path.
+func DoubtsOfPath(p *adminv1.ConnectionPath) (doubts []leniency.Doubt) {
 	if rewritesSignedRequest(p) {
 		doubts = append(doubts, leniency.Doubt{
 			Name: reach.RewrittenSignature,

@@ -109,7 +109,7 @@ func (t *trace) explain() (*adminv1.ExplainConnectionResponse, error) {
 	}
 	t.addDoubtAboutRealNetwork()
 	t.survey.addFaults()
-	conclude(t.response)
+	Conclude(t.response)
 	t.addDoubts()
 	t.stateScope()
 	t.stateAssumedCredentials()

@@ -12,9 +12,9 @@ import (
 
 const reachedInPart = "Reached, as far as it was checked."
 
-// conclude merges the paths that end alike, and sets the verdict and the summary. The command and the console only
+// Conclude merges the paths that end alike, and sets the verdict and the summary. The command and the console only
 // display the result, so they cannot disagree.
-func conclude(response *adminv1.ExplainConnectionResponse) {
+func Conclude(response *adminv1.ExplainConnectionResponse) {
 	response.Paths = mergePaths(response.GetPaths())
 	var stops, unchecked []string
 	reached := false

@@ -89,10 +89,10 @@ func TouchEndpoints(txn *statev1.Txn, v *state.View, before, after *apigatewayv1
 	txn.Guards = append(guards, txn.Guards...)
 }
 
-// maxAttempts limits the delivery attempts that are stored in a DNS change's record, to bound the record's
+// MaxAttempts limits the delivery attempts that are stored in a DNS change's record, to bound the record's
 // size. The limit is harmless, because a change is practically never lost that often. Attempts can also
 // pile up while the simulated DNS clock is frozen, but those have no effect anyway.
-const maxAttempts = 64
+const MaxAttempts = 64
 
 // Retry resubmits an API's DNS changes after a new deployment, and returns the updated records. It adds a
 // delivery attempt to each change that is not yet INSYNC, or that an older change may still override on
@@ -104,7 +104,7 @@ func (l *Ledger) Retry(v *state.View, key state.Key) []*statev1.Record {
 	for _, id := range l.underway(v, key, at) {
 		r := v.Get(state.Key{Type: statev1.Type_TYPE_DNS_CHANGE, ID: id})
 		c := r.GetDnsChange()
-		if c == nil || c.GetSpent() || propagation.IsSettledEverywhere(c, at) || len(c.GetAttempts()) >= maxAttempts {
+		if c == nil || c.GetSpent() || propagation.IsSettledEverywhere(c, at) || len(c.GetAttempts()) >= MaxAttempts {
 			continue
 		}
 		kicked := proto.CloneOf(r)

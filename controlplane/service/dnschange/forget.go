@@ -29,9 +29,9 @@ const (
 	// name servers. It applies only to changes that a new deployment cannot resubmit (see orphans), and is
 	// measured on the simulated DNS clock.
 	orphanRetry = time.Hour
-	// maxForgotten and maxForgottenBytes limit the number and the size of the DNS changes that one write of
+	// MaxForgotten and maxForgottenBytes limit the number and the size of the DNS changes that one write of
 	// Forget deletes or marks as no longer used.
-	maxForgotten      = 500
+	MaxForgotten      = 500
 	maxForgottenBytes = 512 << 10
 )
 
@@ -76,7 +76,7 @@ func orphans(v *state.View, wall time.Time) *statev1.Txn {
 	for r := range v.All(statev1.Type_TYPE_DNS_CHANGE) {
 		c := r.GetDnsChange()
 		n := len(c.GetAttempts())
-		if c.GetSpent() || n == 0 || n >= maxAttempts || now-c.GetAttempts()[n-1] < int64(orphanRetry) ||
+		if c.GetSpent() || n == 0 || n >= MaxAttempts || now-c.GetAttempts()[n-1] < int64(orphanRetry) ||
 			propagation.EventuallySettles(c) || subjectExists(v, c) {
 			continue
 		}
@@ -84,7 +84,7 @@ func orphans(v *state.View, wall time.Time) *statev1.Txn {
 		retried.Attempts = append(retried.Attempts, now)
 		txn.Guards = append(txn.Guards, service.GuardUnchanged(r))
 		txn.Puts = append(txn.Puts, Record(retried))
-		if len(txn.Puts) == maxForgotten {
+		if len(txn.Puts) == MaxForgotten {
 			break
 		}
 	}
@@ -147,7 +147,7 @@ func fitting(plan []forgotten) int {
 		if !f.delete {
 			size += proto.Size(f.record)
 		}
-		if i == maxForgotten || i > 0 && size > maxForgottenBytes {
+		if i == MaxForgotten || i > 0 && size > maxForgottenBytes {
 			return i
 		}
 	}

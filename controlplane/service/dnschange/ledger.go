@@ -124,3 +124,10 @@ func (l *Ledger) drop(id string) {
 	}
 	delete(l.pending, id)
 }
+
+// Pending returns the number of unsettled changes in the Ledger's cache, and how many of them a deployment of an API visits.
+func (l *Ledger) Pending(api state.Key) (all, visited int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.pending), len(l.of[subject{api.Region, api.ID}])
+}

@@ -1,4 +1,4 @@
-package service_test
+package apigateway
 
 import (
 	"bytes"
@@ -15,7 +15,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/service"
-	"github.com/posternhq/postern/controlplane/service/apigateway"
 	"github.com/posternhq/postern/controlplane/service/iam"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
@@ -37,7 +36,7 @@ type attempts struct {
 func newAttempts(t *testing.T) *attempts {
 	a := &attempts{t: t, cluster: servicetest.NewCluster(), now: time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)}
 	a.cfg = service.Config{Cluster: a.cluster, Now: func() time.Time { return a.now }, Keyring: servicetest.Keyring(t)}.WithDefaults()
-	a.api, a.iam = apigateway.New(a.cfg), iam.New(a.cfg)
+	a.api, a.iam = New(a.cfg), iam.New(a.cfg)
 	return a
 }
 
@@ -169,11 +168,11 @@ func TestKeptAnswersAreBounded(t *testing.T) {
 			}
 			time.Sleep(10 * time.Second)
 		}
-		life := int(service.AnswerLife / (10 * time.Second))
+		life := int(service.ResponseTTL / (10 * time.Second))
 		if n := a.count(statev1.Type_TYPE_TOKEN, "call/"); n < life || n > life+1 {
 			t.Errorf("%d answers are kept after %d writes, %d of them young enough", n, writes, life)
 		}
-		time.Sleep(service.AnswerLife)
+		time.Sleep(service.ResponseTTL)
 		a.clear()
 		if n := a.count(statev1.Type_TYPE_TOKEN, "call/"); n != 0 {
 			t.Errorf("%d answers outlived their time", n)
@@ -204,10 +203,10 @@ func TestKeptAnswersAndClocks(t *testing.T) {
 			same(fmt.Sprint("after a jump by ", jump))
 		}
 		a.now = right
-		time.Sleep(service.AnswerLife - time.Minute)
+		time.Sleep(service.ResponseTTL - time.Minute)
 		a.cfg = service.Config{Cluster: a.cluster, Now: a.cfg.Now, Keyring: a.cfg.Keyring}.WithDefaults()
 		a.clear()
-		time.Sleep(service.AnswerLife - time.Minute)
+		time.Sleep(service.ResponseTTL - time.Minute)
 		a.clear()
 		same("at a new leader")
 

@@ -1,4 +1,4 @@
-package service_test
+package apigateway
 
 import (
 	"context"
@@ -10,7 +10,6 @@ import (
 	"github.com/posternhq/postern/controlplane/api/constraint"
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/controlplane/service"
-	"github.com/posternhq/postern/controlplane/service/apigateway"
 	"github.com/posternhq/postern/controlplane/state"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
@@ -30,11 +29,11 @@ func (c deciding) Propose(context.Context, *statev1.Txn) (state.Result, error) {
 func BenchmarkDecide(b *testing.B) {
 	cluster := servicetest.NewCluster()
 	cfg := service.Config{Cluster: cluster, Keyring: servicetest.Keyring(b)}
-	created, err := apigateway.New(cfg).CreateRestApi(servicetest.As(b.Context(), "111111111111", "us-west-2"), &apigatewayv1.CreateRestApiRequest{Name: new("bench")})
+	created, err := New(cfg).CreateRestApi(servicetest.As(b.Context(), "111111111111", "us-west-2"), &apigatewayv1.CreateRestApiRequest{Name: new("bench")})
 	id := servicetest.Must(b, created, err).GetId()
 
 	cfg.Cluster = deciding{cluster}
-	api := apigateway.New(cfg)
+	api := New(cfg)
 	const method = "/postern.apigateway.v1.ApiGateway/UpdateRestApi"
 	ctx := envelope.With(b.Context(), metadata.Pairs(envelope.Account, "111111111111", envelope.Region, "us-west-2",
 		envelope.Source, "127.0.0.1:40000", envelope.UserAgent, "grpc-go/1.76.0", envelope.Forwarded, "1", envelope.Invocation, "1"))

@@ -1,4 +1,6 @@
-package trace_test
+// Package shop tests package trace on a real cluster. If these tests were beside that package's internal tests, the go command
+// would compile much of the cluster again for them.
+package shop
 
 import (
 	"cmp"
@@ -79,11 +81,24 @@ func (s shop) explain(t *testing.T, req *request) *adminv1.ExplainConnectionResp
 	for _, hop := range hopsOf(garbled) {
 		hop.Detail = "nonsense"
 	}
-	wantVerdict, wantDoubts := trace.Rejudge(proto.CloneOf(response).GetPaths())
-	if verdict, doubts := trace.Rejudge(garbled.GetPaths()); verdict != wantVerdict || !slices.Equal(doubts, wantDoubts) {
+	wantVerdict, wantDoubts := rejudge(proto.CloneOf(response).GetPaths())
+	if verdict, doubts := rejudge(garbled.GetPaths()); verdict != wantVerdict || !slices.Equal(doubts, wantDoubts) {
 		t.Errorf("%v with nonsense for details: got %v and %q, want %v and %q", req, verdict, doubts, wantVerdict, wantDoubts)
 	}
 	return response
+}
+
+// rejudge concludes from paths alone, and returns the verdict and the names of the doubts that follow from their hops.
+func rejudge(paths []*adminv1.ConnectionPath) (verdict adminv1.Verdict, doubts []string) {
+	response := &adminv1.ExplainConnectionResponse{Paths: paths}
+	trace.Conclude(response)
+	for _, p := range response.GetPaths() {
+		for _, d := range trace.DoubtsOfPath(p) {
+			doubts = append(doubts, d.Name)
+		}
+	}
+	slices.Sort(doubts)
+	return response.GetVerdict(), slices.Compact(doubts)
 }
 
 func hopsOf(response *adminv1.ExplainConnectionResponse) (hops []*adminv1.Hop) {
