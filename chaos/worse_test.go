@@ -55,7 +55,11 @@ func TestWorseClientGetsNoBetterResult(t *testing.T) {
 // client passes. A limit gives the same exit code as a flag and as a probe.
 func checkLimits(t *testing.T) {
 	seen := map[string]int{}
-	for seed := range uint64(150) {
+	seeds := uint64(150)
+	if testing.Short() {
+		seeds = 30
+	}
+	for seed := range seeds {
 		r := rand.New(rand.NewPCG(seed, 120))
 		percent := []int{1, 4, 30, 99}[r.IntN(4)]
 		f := virtualFault{
@@ -71,7 +75,8 @@ func checkLimits(t *testing.T) {
 			hidesFailures: r.IntN(2) == 0,
 		}
 		limit := []float64{0, 1, 20}[r.IntN(3)]
-		probe := fmt.Sprintf("- {type: probe, name: errors, tolerance: [0, %g], provider: {type: postern, errors: own, period: during}}", limit)
+		const provider = "{type: postern, errors: own, period: during}"
+		probe := fmt.Sprintf("- {type: probe, name: errors, tolerance: [0, %g], provider: %s}", limit, provider)
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Logf("%+v, %+v, with the limit %g%%", f, c, limit)
 			run := runVirtually(t, f, c, virtualGate{threshold: fmt.Sprintf("%s <= %g%%", errorsFigure, limit)}, seed)
@@ -93,7 +98,7 @@ func checkLimits(t *testing.T) {
 		})
 	}
 	for _, kind := range []string{correctClient, failingClient, hidingClient, luckyClient} {
-		if seen[kind] < 10 {
+		if seen[kind] < int(seeds/15) {
 			t.Errorf("only %d clients were drawn of which the log shows that each %s", seen[kind], kind)
 		}
 	}
@@ -129,7 +134,11 @@ func classify(run virtualRun, c virtualClient, limit float64) string {
 // checkComparisons checks that a gate with a baseline passes an equal client, and no worse one.
 func checkComparisons(t *testing.T) {
 	failedGates := map[string]int{}
-	for seed := range uint64(80) {
+	seeds := uint64(80)
+	if testing.Short() {
+		seeds = 16
+	}
+	for seed := range seeds {
 		r := rand.New(rand.NewPCG(seed, 112))
 		w := worsenings[seed%uint64(len(worsenings))]
 		f := virtualFault{kind: w.faults[r.IntN(len(w.faults))], lasts: drawTime(r, 1500*time.Millisecond, 8*time.Second)}
@@ -165,7 +174,7 @@ func checkComparisons(t *testing.T) {
 		})
 	}
 	for _, w := range worsenings {
-		if failedGates[w.name] < 5 {
+		if failedGates[w.name] < int(seeds/16) {
 			t.Errorf("only %d clients with %s had to fail the gate", failedGates[w.name], w.name)
 		}
 	}

@@ -127,11 +127,15 @@ func admissions(t *testing.T, e *Edge, host string, at vpce.Arrival, callers []f
 
 // A comparison must report a gain or a loss exactly if an edge shows one.
 func TestPolicyDiffAgreesWithEdge(t *testing.T) {
+	seeds := 120
+	if testing.Short() {
+		seeds = 36
+	}
 	for _, authorization := range []string{"NONE", "AWS_IAM", "CUSTOM"} {
 		w := newWorld()
 		callers := addCallers(t, w, authorization)
 		verdicts := map[diff.Verdict]int{}
-		for seed := range uint64(120) {
+		for seed := range uint64(seeds) {
 			api := []struct {
 				id, host, addressKey string
 				at                   *vpce.Arrival
@@ -159,7 +163,7 @@ func TestPolicyDiffAgreesWithEdge(t *testing.T) {
 			}
 			verdicts[r.Verdict]++
 		}
-		if min(verdicts[diff.Equal], verdicts[diff.Different]) < 10 {
+		if min(verdicts[diff.Equal], verdicts[diff.Different]) < seeds/12 {
 			t.Errorf("%s: one verdict is too rare: %v", authorization, verdicts)
 		}
 	}

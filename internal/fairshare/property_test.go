@@ -70,9 +70,17 @@ func inVirtualTime(t *testing.T, seed uint64, test func(*testing.T)) {
 	t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { synctest.Test(t, test) })
 }
 
+// seeds returns the number of seeds to try, which is smaller under -short.
+func seeds(full uint64) uint64 {
+	if testing.Short() {
+		return full / 4
+	}
+	return full
+}
+
 // forSeeds runs a test on virtual time, and checks that it leaves nothing in the queue.
 func forSeeds(t *testing.T, test func(t *testing.T, seed uint64, r *rand.Rand, s server)) {
-	for seed := range uint64(30) {
+	for seed := range seeds(30) {
 		inVirtualTime(t, seed, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 113))
 			s := drawServer(r)
@@ -145,7 +153,7 @@ func (s server) longestCall(patient int, patiences []time.Duration) (longest tim
 // Patient clients fare exactly as in a first-in, first-out queue while few clients give up. Beside many such clients, they
 // lose at most a tenth of their time and three turns. The other clients give up at any time, and mostly during their turns.
 func TestPatientClientsFareAsInAPlainQueue(t *testing.T) {
-	for seed := range uint64(200) {
+	for seed := range seeds(200) {
 		inVirtualTime(t, seed, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 121))
 			cores := []int{1, 2, 10}[r.IntN(3)]

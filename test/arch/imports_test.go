@@ -240,7 +240,8 @@ func TestQuickTestsImportNoLargeClients(t *testing.T) {
 		deps[p.ImportPath] = p.Deps
 	}
 	for _, p := range all {
-		if name, isSuite := strings.CutPrefix(p.ImportPath, module+"/test/"); isSuite && !slices.Contains(strings.Fields(string(names[1])), name) {
+		name, isSuite := strings.CutPrefix(p.ImportPath, module+"/test/")
+		if isSuite && !slices.Contains(strings.Fields(string(names[1])), name) {
 			continue
 		}
 		for _, imported := range slices.Concat(p.Imports, p.TestImports, p.XTestImports) {

@@ -105,7 +105,11 @@ func newSite(t *testing.T) *site {
 		Name:      new("all"),
 		ApiStages: []types.ApiStage{{ApiId: &s.api, Stage: new("prod")}},
 	}))
-	must(s.gateway.CreateUsagePlanKey(ctx, &apigateway.CreateUsagePlanKeyInput{UsagePlanId: plan.Id, KeyId: &s.apiKeyID, KeyType: new("API_KEY")}))
+	must(s.gateway.CreateUsagePlanKey(ctx, &apigateway.CreateUsagePlanKeyInput{
+		UsagePlanId: plan.Id,
+		KeyId:       &s.apiKeyID,
+		KeyType:     new("API_KEY"),
+	}))
 	return s
 }
 
@@ -253,7 +257,8 @@ func (s *site) associate(endpoints []string) {
 			change.Op = types.OpAdd
 		}
 		if slices.Contains(endpoints, id) != slices.Contains(current, id) {
-			must(s.gateway.UpdateRestApi(s.t.Context(), &apigateway.UpdateRestApiInput{RestApiId: &s.api, PatchOperations: []types.PatchOperation{change}}))
+			patch := []types.PatchOperation{change}
+			must(s.gateway.UpdateRestApi(s.t.Context(), &apigateway.UpdateRestApiInput{RestApiId: &s.api, PatchOperations: patch}))
 		}
 	}
 }
