@@ -33,6 +33,8 @@ type description struct {
 	content *statev1.Deployment
 	// hasMethods is false if the file says nothing about the API's methods.
 	hasMethods bool
+	// isShared is true if the file adds its methods to an API that has others too.
+	isShared bool
 	// overrides is the canonical text of the CloudFormation resources that add to the API, or replace a part of it.
 	overrides string
 }
@@ -105,7 +107,7 @@ func (d description) statedAlsoBy(other description) *statev1.Deployment {
 
 // showsAllMethods reports whether the description has the authorization of each of the API's methods.
 func (d description) showsAllMethods() bool {
-	return d.hasMethods && d.unread == "" && d.overrides == ""
+	return d.hasMethods && !d.isShared && d.unread == "" && d.overrides == ""
 }
 
 // namesEndpoints reports whether the file states endpoints by their IDs, so that a file of another format can be compared with it.
@@ -132,6 +134,9 @@ func (d description) methodsWithKeys() []string {
 				names[verb+" "+resource.GetPath()] = true
 			}
 		}
+	}
+	if !d.showsAllMethods() {
+		names["any other method that requires a key"] = true
 	}
 	return slices.Sorted(maps.Keys(names))
 }

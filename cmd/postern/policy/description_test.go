@@ -28,6 +28,8 @@ func TestSurroundings(t *testing.T) {
 		endpoints = "x-amazon-apigateway-endpoint-configuration: {vpcEndpointIds: [a]}"
 		variable  = `authorizer: "${self:custom.${opt:stage}}"`
 		own       = `authorizer: "${self:custom.a}"`
+		method    = "resources: {Resources: {A: {Type: AWS::ApiGateway::Method}}}"
+		plan      = `usagePlan: {quota: "${self:custom.quota}"},`
 		private   = "{id: a, endpointConfiguration: {types: [PRIVATE]}, disableExecuteApiEndpoint: true, policy: {Statement: " + statement + "}}"
 	)
 	for name, c := range map[string]struct{ old, changed, access, doubt string }{
@@ -59,6 +61,16 @@ func TestSurroundings(t *testing.T) {
 		},
 		"reordered scopes":      {old: service("", pool("b, c"), ""), changed: service("", pool("c, b"), "")},
 		"a key without methods": {old: service("apiKeys: [a],", "", ""), changed: service("", "", "")},
+		"a key beside other methods": {
+			old:     service("apiKeys: [a],", "", method),
+			changed: service("", "", method),
+			access:  "lost by callers with the API key a",
+		},
+		"a quota under custom": {
+			old:     service(plan, "", "custom: {quota: {limit: 9}}"),
+			changed: service(plan, "", "custom: {quota: {limit: 0}}"),
+			doubt:   "differ in custom",
+		},
 		"a key in a plan": {
 			old:     service("apiKeys: [{free: [a, b]}],", "private: true", ""),
 			changed: service("apiKeys: [{free: [a]}],", "private: true", ""),

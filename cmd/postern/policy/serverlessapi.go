@@ -18,10 +18,13 @@ type serverlessReader struct {
 	content *statev1.Deployment
 	// preflights holds the methods that the setting cors adds.
 	preflights []*apigatewayv1.Resource
+	// code maps the name of each function to what it runs, which identifies the function if it is an authorizer.
+	code map[string]string
 }
 
 func describeServerless(root *document.Value) description {
 	r := &serverlessReader{root: root, content: &statev1.Deployment{}}
+	r.readCode()
 	provider := cmp.Or(root.Get("provider"), root)
 	gateway := provider.Get("apiGateway")
 	r.content.RestApi = &apigatewayv1.RestApi{
@@ -49,6 +52,7 @@ func describeServerless(root *document.Value) description {
 		keys:         map[string]string{},
 		content:      r.content,
 		hasMethods:   root.Get("functions") != nil || root.Get("service") != nil,
+		isShared:     gateway.Get("restApiId") != nil,
 	}
 	if provider == root {
 		d.survey = surveyOf(root, providerSettings)
@@ -155,7 +159,7 @@ func (r *serverlessReader) authorize(method *apigatewayv1.Method, v *document.Va
 	authorizer := &apigatewayv1.Authorizer{
 		Name:                         new(cmp.Or(r.text(v.Get("name")), target)),
 		Type:                         new(cmp.Or(kind, "TOKEN")),
-		AuthorizerUri:                new(r.codeOf(target)),
+		AuthorizerUri:                new(cmp.Or(r.code[target], target)),
 		IdentitySource:               new(r.text(v.Get("identitySource"))),
 		IdentityValidationExpression: new(r.text(v.Get("identityValidationExpression"))),
 	}
@@ -172,16 +176,11 @@ func (r *serverlessReader) authorize(method *apigatewayv1.Method, v *document.Va
 	r.content.Authorizers = append(r.content.Authorizers, authorizer)
 }
 
-// codeOf returns what identifies an authorizer's code. The name of one of the file's functions does not matter, but what it runs does.
-func (r *serverlessReader) codeOf(target string) string {
+func (r *serverlessReader) readCode() {
+	r.code = map[string]string{}
 	for _, f := range r.entries(r.root.Get("functions")) {
-		if f.Key == target {
-			code := ""
-			for _, key := range []string{"handler", "image", "environment"} {
-				code += resolved(r.root, resolved(r.root, f.Value).Get(key)).Canonical()
-			}
-			return expanded(r.root, code)
+		for _, key := range []string{"handler", "image", "environment"} {
+			r.code[f.Key] += expanded(r.root, resolved(r.root, resolved(r.root, f.Value).Get(key)).Canonical())
 		}
 	}
-	return target
 }

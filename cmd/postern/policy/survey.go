@@ -15,11 +15,16 @@ type survey struct {
 	uncompared map[string]string
 	// unread says which part may decide access, and has its value outside the file. It is empty if no part does.
 	unread string
+	// usesCustom is true if an uncompared setting has a reference that was not expanded, and so may depend on any value under custom.
+	usesCustom bool
 }
 
 func surveyOf(root *document.Value, rows []setting) survey {
 	s := survey{root: root, uncompared: map[string]string{}}
 	s.section("", root, rows)
+	if s.usesCustom {
+		s.noteUncompared("custom", root.Get("custom"))
+	}
 	return s
 }
 
@@ -63,8 +68,7 @@ func (s *survey) section(place string, v *document.Value, rows []setting) {
 		case row.role == isCompared:
 			s.requireValues(below, value)
 		case row.role == mayDecide && (row.usual == "" || !strings.EqualFold(value.Text, row.usual)):
-			s.requireNoFile(below, value)
-			s.uncompared[below] = expanded(s.root, value.Canonical())
+			s.noteUncompared(below, value)
 		}
 	}
 }
@@ -86,9 +90,14 @@ func (s *survey) requireValues(place string, v *document.Value) {
 	}
 }
 
-// requireNoFile notes an included file in a value that is not compared. A commit can change that file, and leave the value as it is.
-func (s *survey) requireNoFile(place string, v *document.Value) {
-	if variable := fileVariable().FindString(expanded(s.root, v.Canonical())); variable != "" {
+// noteUncompared records a value that is not compared. A commit can also change a file that the value includes.
+func (s *survey) noteUncompared(place string, v *document.Value) {
+	text := expanded(s.root, v.Canonical())
+	if ownVariableStart().MatchString(text) {
+		s.usesCustom = true
+	}
+	s.uncompared[place] = text
+	if variable := fileVariable().FindString(text); variable != "" {
 		s.noteUnread(place, variable)
 	}
 }

@@ -17,6 +17,9 @@ var commandVariable = pattern.Lazy(`^\$\{\s*(opt|sls|aws):[^$]*$`)
 // fileVariable matches the start of a variable that includes a file.
 var fileVariable = pattern.Lazy(`\$\{\s*file\([^}"]{0,100}\}?`)
 
+// ownVariableStart matches the start of any reference to the same file, which may contain further variables.
+var ownVariableStart = pattern.Lazy(`\$\{\s*self:`)
+
 // ownVariable matches a reference to another value in the same file.
 var ownVariable = pattern.Lazy(`\$\{\s*self:([\w.-]+)\s*\}`)
 
