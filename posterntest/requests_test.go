@@ -96,14 +96,15 @@ func TestResetEndsBackendFaults(t *testing.T) {
 
 // A client gives up once its request has met the fault, and then repeats the request.
 func TestEffectOfAnAbandonedRequest(t *testing.T) {
-	s := newShop(t, 1)
-	for fault, runs := range map[string]int64{
-		"api shop slow 1h first 1":                  2,
-		"api shop down first 1":                     1,
-		"backend " + s.backend + " slow 1h first 1": 2,
-		"backend " + s.backend + " down first 1":    1,
+	for text, runs := range map[string]int64{
+		"api shop slow 1h first 1":        2,
+		"api shop down first 1":           1,
+		"backend BACKEND slow 1h first 1": 2,
+		"backend BACKEND down first 1":    1,
 	} {
-		before := s.served.Load()
+		// Each fault has its own backend, because clearing a fault can deliver a request that the fault has held.
+		s := newShop(t, 1)
+		fault := strings.Replace(text, "BACKEND", s.backend, 1)
 		must(t, s.AddFault(t.Context(), fault))
 		ctx, giveUp := context.WithCancel(t.Context())
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.url, nil)
@@ -116,13 +117,13 @@ func TestEffectOfAnAbandonedRequest(t *testing.T) {
 			}
 			ended <- err
 		}()
-		poll.Until(t, "the request has met "+fault, func() bool { return s.hits(t, fault) == 1 && s.served.Load()-before == runs-1 })
+		poll.Until(t, "the request has met "+fault, func() bool { return s.hits(t, fault) == 1 && s.served.Load() == runs-1 })
 		giveUp()
 		if err := <-ended; !errors.Is(err, context.Canceled) {
 			t.Errorf("%s: the first request ended with %v", fault, err)
 		}
 		status, _ := get(s.Cluster, s.url)
-		if served := s.served.Load() - before; status != http.StatusOK || served != runs || s.hits(t, fault) != 1 {
+		if served := s.served.Load(); status != http.StatusOK || served != runs || s.hits(t, fault) != 1 {
 			t.Errorf("%s: the retry got %d, and the backend saw %d requests, want %d", fault, status, served, runs)
 		}
 		must(t, s.ClearFaults(t.Context()))
