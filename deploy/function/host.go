@@ -175,6 +175,9 @@ func (h *Host) Invoke(ctx context.Context, c Call) (Result, error) {
 		if r.evicted {
 			return Result{}, ErrZoneLost
 		}
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.queue.NoteSuccess()
 		return r, nil
 	case <-ctx.Done():
 		h.mu.Lock()
@@ -182,7 +185,7 @@ func (h *Host) Invoke(ctx context.Context, c Call) (Result, error) {
 		if h.queue.Leave(e.place) {
 			e.deliverResult(Result{})
 		} else {
-			h.queue.NoteWaste(e.waited)
+			h.queue.NoteFailure(e.waited)
 		}
 		return Result{}, ctx.Err()
 	}

@@ -351,7 +351,7 @@ func TestTailOfNode(t *testing.T) {
 	}
 }
 
-// After the oldest event's client has given up during its call, the newest events go first.
+// Events wait for a busy process in their order, also if a client gives up during its call.
 func TestBusyFunction(t *testing.T) {
 	dir := t.TempDir()
 	log, err := os.Create(filepath.Join(dir, "log"))
@@ -407,41 +407,41 @@ func TestBusyFunction(t *testing.T) {
 	}
 }
 
-// Callers that give up during their turns let newer callers go first, but asynchronous events keep their order.
+// Many callers in a row that give up during their turns let newer callers go first. Asynchronous events keep their order.
 func TestOrderAfterAbandonedCalls(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		h := New(Config{})
-		// No process starts, so all events wait.
-		h.concurrency = 0
-		const abandoned = 8
-		ctx, giveUp := context.WithCancel(t.Context())
-		for range abandoned {
-			go func() { _, _ = h.Invoke(ctx, Call{}) }()
-		}
-		synctest.Wait()
-		for _, name := range []string{"old", "new", "caller"} {
-			e := newEvent(Call{ARN: name})
-			e.async = name != "caller"
-			if err := h.enqueue(e); err != nil {
-				t.Fatal(err)
+	for oneSucceeds, want := range map[bool][]string{false: {"caller", "old", "new"}, true: {"old", "new", "caller"}} {
+		synctest.Test(t, func(t *testing.T) {
+			h := New(Config{})
+			// No process starts, so all events wait.
+			h.concurrency = 0
+			dequeue := func() *event {
+				h.mu.Lock()
+				defer h.mu.Unlock()
+				return h.dequeue()
 			}
-		}
-		time.Sleep(time.Second)
-		h.mu.Lock()
-		for range abandoned {
-			h.dequeue()
-		}
-		h.mu.Unlock()
-		giveUp()
-		synctest.Wait()
-		var got []string
-		for h.queue.Len() > 0 {
-			got = append(got, h.dequeue().ARN)
-		}
-		if want := []string{"caller", "old", "new"}; !slices.Equal(got, want) {
-			t.Errorf("got the events %q, want %q", got, want)
-		}
-	})
+			for i := range 20 {
+				ctx, giveUp := context.WithCancel(t.Context())
+				go func() { _, _ = h.Invoke(ctx, Call{}) }()
+				time.Sleep(time.Second)
+				if e := dequeue(); oneSucceeds && i == 10 {
+					e.deliverResult(Result{})
+					synctest.Wait()
+				}
+				giveUp()
+			}
+			for _, name := range []string{"old", "new", "caller"} {
+				e := newEvent(Call{ARN: name})
+				e.async = name != "caller"
+				if err := h.enqueue(e); err != nil {
+					t.Fatal(err)
+				}
+			}
+			time.Sleep(time.Second)
+			if got := []string{dequeue().ARN, dequeue().ARN, dequeue().ARN}; !slices.Equal(got, want) {
+				t.Errorf("got the events %q, want %q", got, want)
+			}
+		})
+	}
 }
 
 // A call that must not wait is accepted for each process that the function may have, however many those are.

@@ -82,12 +82,13 @@ type Ticket struct {
 	queue      *Queue
 	holder     string
 	isAdmitted bool
-	// longest is the request's longest wait that ended because it was the oldest waiter.
-	longest wait
+	// longest is the request's longest wait. It is nil if the request has never waited.
+	longest *wait
 }
 
 // wait describes the time that a request has spent in a line.
 type wait struct {
+	// took is the result of Line.Next.
 	took       time.Duration
 	key        laneKey
 	isAdmitted bool
@@ -106,13 +107,19 @@ func (t *Ticket) Admit() {
 
 // Finish must be called when the request ends. If ctx has ended, the request's turns were in vain.
 func (t *Ticket) Finish(ctx context.Context) {
-	if t.longest.took == 0 || ctx.Err() == nil {
+	if t.longest == nil {
 		return
 	}
 	t.queue.mu.Lock()
 	defer t.queue.mu.Unlock()
-	if l := t.queue.lanes[t.longest.key]; l != nil {
-		l.line(t.longest.isAdmitted).NoteWaste(t.longest.took)
+	l := t.queue.lanes[t.longest.key]
+	if l == nil {
+		return
+	}
+	if line := l.line(t.longest.isAdmitted); ctx.Err() == nil {
+		line.NoteSuccess()
+	} else {
+		line.NoteFailure(t.longest.took)
 	}
 }
 
@@ -136,8 +143,8 @@ func (t *Ticket) Begin(ctx context.Context, size int64) (Turn, error) {
 	if err != nil {
 		return Turn{}, err
 	}
-	if waited > t.longest.took {
-		t.longest = wait{took: waited, key: turn.key, isAdmitted: t.isAdmitted}
+	if t.longest == nil || waited != nil && waited.took > t.longest.took {
+		t.longest = waited
 	}
 	if turn.key.isLarge {
 		turn.space = min(size, workSpace)
@@ -167,8 +174,8 @@ func (t Turn) End() {
 	t.queue.leave(t.key)
 }
 
-// enter waits for a place in a lane. It returns how long the request has waited if it was the oldest waiter, and otherwise 0.
-func (q *Queue) enter(ctx context.Context, key laneKey, isAdmitted bool) (waited time.Duration, err error) {
+// enter waits for a place in a lane. It returns nil if a place was free.
+func (q *Queue) enter(ctx context.Context, key laneKey, isAdmitted bool) (*wait, error) {
 	q.mu.Lock()
 	l := q.lanes[key]
 	if l == nil {
@@ -178,7 +185,7 @@ func (q *Queue) enter(ctx context.Context, key laneKey, isAdmitted bool) (waited
 	if l.running < q.cores {
 		l.running++
 		q.mu.Unlock()
-		return 0, nil
+		return nil, nil
 	}
 	var timeout <-chan time.Time
 	if !isAdmitted {
@@ -190,9 +197,10 @@ func (q *Queue) enter(ctx context.Context, key laneKey, isAdmitted bool) (waited
 	defer q.waiters.Add(-1)
 	q.mu.Unlock()
 
+	var err error
 	select {
-	case waited = <-w:
-		return waited, nil
+	case took := <-w:
+		return &wait{took: took, key: key, isAdmitted: isAdmitted}, nil
 	case <-ctx.Done():
 		err = ctx.Err()
 	case <-timeout:
@@ -205,7 +213,7 @@ func (q *Queue) enter(ctx context.Context, key laneKey, isAdmitted bool) (waited
 		// The turn has started in the meantime.
 		q.passTurn(key)
 	}
-	return 0, err
+	return nil, err
 }
 
 func (q *Queue) leave(key laneKey) {
