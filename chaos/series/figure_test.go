@@ -46,13 +46,15 @@ func TestReadingsOfFaults(t *testing.T) {
 	quick, slow := after(measure.Recovered, 1), after(measure.Recovered, 3)
 	background, incomplete := slow, slow
 	failing := after(measure.RecoveryUnknown, 0)
+	lasting := faultsWith(slow)
+	lasting.Effects[0].To = nil
 	background.Recovery.IsBackground = true
 	incomplete.IsIncomplete = true
 	failed := &measure.Latency{Time: 5 * second, IsFailure: true}
 	stale := &measure.Staleness{Time: second, IsLowerBound: true}
 	failing.Periods = map[experiment.Period]measure.Figures{
 		experiment.PeriodDuring: {Requests: 10, ErrorPercent: new(60.0), P50: failed, Max: failed, Staleness: stale},
-		experiment.PeriodAfter:  {Requests: 10, ErrorPercent: new(10.0), P50: &measure.Latency{Time: second}},
+		experiment.PeriodAfter:  {Requests: 10, ErrorPercent: new(10.0), P50: &measure.Latency{Time: second}, Max: failed, Rate: new(1.0)},
 	}
 	for name, c := range map[string]struct {
 		summary measure.Summary
@@ -62,6 +64,8 @@ func TestReadingsOfFaults(t *testing.T) {
 		"a background":         {faultsWith(background, quick), "writes recovery=1000"},
 		"unseen requests":      {faultsWith(incomplete), ""},
 		"too few requests":     {faultsWith(after(measure.RecoveryUnknown, 0)), ""},
+		"another path":         {faultsWith(after(measure.NotExposed, 0)), ""},
+		"a lasting fault":      {lasting, "writes recovery=3000"},
 		"no recovery":          {faultsWith(after(measure.NotRecovered, 2)), "writes recovery>2000"},
 		"one of two is open":   {faultsWith(after(measure.NotRecovered, 2), slow), "writes recovery>3000"},
 		"ended with the fault": {faultsWith(after(measure.Recovered, 10)), "writes recovery>10000"},
@@ -115,6 +119,7 @@ method:
 func TestUnitsOfProbes(t *testing.T) {
 	for provider, want := range map[string]Figure{
 		"errors: edges":        {Unit: Percent, Resolution: 1},
+		"errors: own":          {Unit: Percent, Resolution: 0.05},
 		"latency: edges p50":   {Unit: Milliseconds, Resolution: 5},
 		"staleness: edges max": {Unit: Milliseconds, Resolution: 100},
 	} {
@@ -178,5 +183,18 @@ func TestErrorsOfAHangingProgramExceedTheResolution(t *testing.T) {
 	l.addPeriod(measure.ServiceEffect{IsAtClient: true, Periods: during}, experiment.PeriodDuring, probe.Prominence)
 	if l[0].Resolution >= l[0].Value {
 		t.Errorf("%g%% of errors are within the resolution of %g%%", l[0].Value, l[0].Resolution)
+	}
+}
+
+func TestOneOwnFailureExceedsTheResolution(t *testing.T) {
+	during := map[experiment.Period]measure.Figures{experiment.PeriodDuring: {Requests: 100, ErrorPercent: new(1.0)}}
+	for group, want := range map[string]bool{"own": true, "edges": false} {
+		service := measure.ServiceEffect{Periods: during}
+		service.Group = group
+		var l readingList
+		l.addPeriod(service, experiment.PeriodDuring, ordinary)
+		if got := l[0].Value > l[0].Resolution; got != want {
+			t.Errorf("%s: one failure in 100 has the resolution %g%%", group, l[0].Resolution)
+		}
 	}
 }

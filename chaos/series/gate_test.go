@@ -342,3 +342,38 @@ func TestChartShowsTheFailedFigure(t *testing.T) {
 		}
 	}
 }
+
+// Of all shares of errors, only that of the user's program during the faults must be shown to stay within the limit.
+func TestNoiseInOtherErrorsPasses(t *testing.T) {
+	for _, f := range []Figure{
+		{Name: "edges errors during", Unit: Percent, Prominence: ordinary},
+		{Name: "own errors after", Unit: Percent, Prominence: detail, IsAtClient: true},
+	} {
+		got := noisy(runsOf(probe.at(1), f.at(10))).SummarizeAgainst(runsOf(probe.at(1), f.at(10)), "", new(25.0))
+		if got.Evidence.Status() != evidence.Observed || strings.Contains(got.Sentence, "To allow for chance") {
+			t.Errorf("%s: got %q, want a plain pass", f.Name, got.Sentence)
+		}
+	}
+}
+
+func TestValueWithoutReadingsCannotPass(t *testing.T) {
+	s := varied(1, 1)
+	for i := 5; i < len(s.Runs); i++ {
+		s.Runs[i].Figures = nil
+	}
+	if got := s.SummarizeAgainst(varied(1, 1), "", new(25.0)); !strings.Contains(got.Sentence, "is missing in the baseline or") {
+		t.Errorf("got %q", got.Sentence)
+	}
+}
+
+// The lowest readings move further, but stay within the limit. The highest readings are too noisy to pass.
+func TestUnclearPeakIsNotHiddenByADip(t *testing.T) {
+	var before, after []Reading
+	for _, highest := range []float64{100, 100, 200, 900, 900} {
+		before = append(before, Reading{Figure: throughput, Spread: &measure.Spread{Lowest: 100, Highest: 200}})
+		after = append(after, Reading{Figure: throughput, Spread: &measure.Spread{Lowest: 90, Highest: highest}})
+	}
+	if got := worseDifferenceOf(throughput, "", before, after, new(25.0)); got.Baseline != 200 {
+		t.Errorf("got %+v, want the difference of the highest readings", got)
+	}
+}

@@ -54,6 +54,8 @@ func TestThresholdResults(t *testing.T) {
 		{Figure: Figure{Name: "own errors after", Unit: Percent}},
 		{Figure: Figure{Name: "own recovery", Unit: Milliseconds}, Value: 3000, IsLowerBound: true, isUnfinished: true},
 		{Figure: Figure{Name: "writes stopped", Unit: Milliseconds, Resolution: 200}},
+		{Figure: Figure{Name: "dns errors after", Unit: Percent, Resolution: 2}},
+		{Figure: Figure{Name: "dns recovery", Unit: Milliseconds, Resolution: 200}, Value: 900},
 		// This recovery has come with the end of the fault.
 		{Figure: Figure{Name: "writes recovery", Unit: Milliseconds}, Value: 3000, IsLowerBound: true},
 		{Figure: Figure{Name: "own rate during", Unit: PerSecond}, Value: 20, Spread: &measure.Spread{Lowest: 8, Highest: 20}},
@@ -77,6 +79,8 @@ func TestThresholdResults(t *testing.T) {
 		"own rate during > 10/s":   verdict.Deviated,
 		"writes stopped < 10ms":    verdict.NotChecked,
 		"writes stopped < 200ms":   verdict.Held,
+		"dns errors after < 1%":    verdict.Held,
+		"dns recovery < 100ms":     verdict.Deviated,
 		"dns errors during < 1%":   verdict.NotChecked,
 	} {
 		threshold, err := ParseThreshold(text, &experiment.Experiment{})
@@ -91,6 +95,49 @@ func TestLatencyOfAnUntimedProgram(t *testing.T) {
 		threshold, err := ParseThreshold(text, &experiment.Experiment{})
 		if got := threshold.judge(nil, true).Observed; err != nil || strings.Contains(got, "ok 12ms") != want {
 			t.Errorf("%s: got %q and %v", text, got, err)
+		}
+		if got := threshold.judge(nil, false).Observed; strings.Contains(got, "ok 12ms") {
+			t.Errorf("%s: a program with latencies got %q", text, got)
+		}
+		if got := threshold.judge([]Reading{{Figure: Figure{Name: threshold.Figure}}}, true); got.Result != verdict.Held {
+			t.Errorf("%s: a reading got %q", text, got.Observed)
+		}
+	}
+}
+
+func TestThresholdsOnProbes(t *testing.T) {
+	e, problems := experiment.Parse([]byte(`title: t
+method:
+- {type: action, name: fault, provider: {type: postern, fault: api all down}}
+- {type: probe, name: share, provider: {type: postern, errors: edges}}
+- {type: probe, name: time, provider: {type: postern, latency: edges p50}}
+- {type: probe, name: number, provider: {type: process, path: echo}}
+`))
+	if len(problems) > 0 {
+		t.Fatal(problems)
+	}
+	for text, isValid := range map[string]bool{
+		"share < 1%":   true,
+		"time < 1s":    true,
+		"number < 0":   true,
+		"number > -1":  true,
+		"number > NaN": false,
+		"fault < 1s":   false,
+	} {
+		if _, err := ParseThreshold(text, e); (err == nil) != isValid {
+			t.Errorf("%q: got %v", text, err)
+		}
+	}
+}
+
+func TestOneUnfinishedReadingLeavesAThresholdOpen(t *testing.T) {
+	for _, isFirstUnfinished := range []bool{false, true} {
+		var readings readingList
+		readings.add(probe, 100, isFirstUnfinished)
+		readings.add(probe, 200, !isFirstUnfinished)
+		got := Threshold{Figure: probe.Name, limit: 300}.judge(readings, false)
+		if got.Result != verdict.NotChecked || got.Observed != "it was at least 200ms" {
+			t.Errorf("got %s, and %q", got.Result, got.Observed)
 		}
 	}
 }

@@ -126,3 +126,27 @@ func TestBacklogOfResponsesRefusesNewRequests(t *testing.T) {
 		}
 	})
 }
+
+func TestRequestWithoutAQueueNeverWaits(t *testing.T) {
+	for _, ticket := range []*Ticket{nil, {}} {
+		if turn, err := ticket.Begin(t.Context(), workSpace); err != nil || turn != (Turn{}) {
+			t.Errorf("got %+v and %v", turn, err)
+		}
+	}
+}
+
+func TestLongestWaitIsBlamed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := NewQueue(1)
+		ticket, other := q.Ticket("api"), q.Ticket("api")
+		for _, wait := range []time.Duration{time.Second, 3 * time.Second, 2 * time.Second} {
+			running, _ := other.Begin(t.Context(), 0)
+			time.AfterFunc(wait, running.End)
+			turn, _ := ticket.Begin(t.Context(), 0)
+			turn.End()
+		}
+		if ticket.longest.took != 3*time.Second {
+			t.Errorf("got a wait of %v", ticket.longest.took)
+		}
+	})
+}

@@ -1,9 +1,14 @@
 package outage
 
 import (
+	"context"
+	"net/http"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/posternhq/postern/internal/requestfeed"
 )
 
 func TestOfFunction(t *testing.T) {
@@ -93,5 +98,65 @@ func TestOfAPI(t *testing.T) {
 		if !slices.Equal(got, test.want) {
 			t.Errorf("OfAPI(%q, %q) = %q, want %q", test.api, test.stage, got, test.want)
 		}
+	}
+}
+
+func TestWhatFollowsAStatus(t *testing.T) {
+	outages := List{{Fault: "503", Share: 1, Status: 503}, {Fault: "429", Share: 1, Status: 429}, {Fault: "down", Share: 1}}
+	if got, want := outages.Draw(nil), (Effect{Fault: "down", Status: 503, Dropped: true}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func TestWhoseRequestsAreHits(t *testing.T) {
+	outages := List{{Fault: "slow", Share: 1, DelayNanos: 1}, {Fault: "first", First: 1, Status: 503}}
+	for name, c := range map[string]struct {
+		header     http.Header
+		wantHits   int64
+		wantStatus int
+	}{
+		"a user":                    {http.Header{}, 1, 503},
+		"the load":                  {http.Header{"User-Agent": {requestfeed.LoadAgent}}, 1, 0},
+		"the load beside a program": {http.Header{"User-Agent": {requestfeed.LoadAgent}, requestfeed.UncountedHeader: {"true"}}, 0, 0},
+	} {
+		tally := tallyOf("", outages...)
+		got := outages.DrawFor(&http.Request{Header: c.header}, tally)
+		if hits := tally.Find("slow", 0).Hits(); got.Delay != 1 || got.Status != c.wantStatus || hits != c.wantHits {
+			t.Errorf("%s: got %+v with %d hits", name, got, hits)
+		}
+	}
+}
+
+func TestHowLongARequestWaits(t *testing.T) {
+	dropped := Effect{Dropped: true, Fault: "f"}
+	for name, c := range map[string]struct {
+		effect                Effect
+		patience, lasts, want time.Duration
+		goesOn                bool
+	}{
+		"no effect":            {Effect{}, 0, time.Hour, 0, true},
+		"a delay":              {Effect{Delay: time.Second}, time.Hour, 0, time.Second, true},
+		"too long a delay":     {Effect{Delay: time.Hour}, time.Second, time.Hour, time.Second, false},
+		"a short outage":       {dropped, time.Hour, time.Second, time.Second, false},
+		"a long outage":        {dropped, time.Hour, time.Hour, Silence, false},
+		"a client that leaves": {dropped, time.Second, time.Hour, time.Second, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			ctx, cancel := context.WithTimeout(t.Context(), c.patience)
+			defer cancel()
+			goesOn := c.effect.WaitDuring(ctx, func() List {
+				if time.Since(began) < c.lasts {
+					return List{{Fault: "f"}}
+				}
+				return nil
+			})
+			if took := time.Since(began); goesOn != c.goesOn || took != c.want {
+				t.Errorf("%s: got %t after %v", name, goesOn, took)
+			}
+			if dropped.Wait(ctx) || ctx.Err() == nil {
+				t.Errorf("%s: Wait has not dropped the request until its client left", name)
+			}
+		})
 	}
 }

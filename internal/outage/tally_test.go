@@ -141,7 +141,29 @@ func TestEndedOutageLeavesNothing(t *testing.T) {
 
 func TestOutageThatIsAddedAgainHasItsOwnCount(t *testing.T) {
 	tally := tallyOf("", &outagev1.Outage{Fault: "f", BeganAt: 2})
-	if tally.Find("f", 1) != nil || tally.Find("g", 2) != nil || tally.Find("f", 2) == nil {
+	if tally.Find("f", 1) != nil || tally.Find("g", 2) != nil || tally.Find("f", 2) == nil || tally.Find("f", 0) == nil {
 		t.Error("Find does not tell the outage in force from others")
+	}
+}
+
+func TestTinySharesSelectNothing(t *testing.T) {
+	for _, o := range (List{{}, {Share: 1e-300}, {Share: 1e-300, First: 5}}) {
+		var c Count
+		if c.Selects(o) || c.IsUsedUp(o) || (List{o}).Draw(nil).Dropped {
+			t.Errorf("%v has selected a request, or is used up", o)
+		}
+	}
+}
+
+func TestTalliesWithoutADirectory(t *testing.T) {
+	t.Chdir(t.TempDir())
+	outages := List{{Fault: "f", Api: AllAPIs, First: 1}}
+	for _, tally := range []*Tally{nil, tallyOf("", outages...)} {
+		if tally.IsShared() || tally.Find("g", 0) != nil || len(tally.Remaining(outages)) != 1 {
+			t.Errorf("%v is shared, or lists the wrong outages", tally)
+		}
+	}
+	if files, err := os.ReadDir("."); err != nil || len(files) > 0 {
+		t.Errorf("the working directory contains %v (%v)", files, err)
 	}
 }
