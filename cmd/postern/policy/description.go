@@ -28,7 +28,7 @@ type description struct {
 	isTypeHidden bool
 	// endpoints lists the VPC endpoints that are associated with the API.
 	endpoints []string
-	// keys maps the value of each API key, or its name if the value is generated, to words for its holders.
+	// keys maps a string that identifies each API key to words for its holders.
 	keys    map[string]string
 	content *statev1.Deployment
 	// hasMethods is false if the file says nothing about the API's methods.

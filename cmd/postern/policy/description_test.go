@@ -74,8 +74,27 @@ func TestSurroundings(t *testing.T) {
 		"a key in a plan": {
 			old:     service("apiKeys: [{free: [a, b]}],", "private: true", ""),
 			changed: service("apiKeys: [{free: [a]}],", "private: true", ""),
-			access:  "lost by callers with the API key b [GET /a]",
+			access:  "lost by callers with the API key b in the plan free, as generated at position 2 [GET /a]",
 		},
+		"reordered keys": {
+			old:     service("apiKeys: [a, b],", "private: true", ""),
+			changed: service("apiKeys: [b, a],", "private: true", ""),
+			access:  "lost by callers with the API key a, as generated at position 1",
+		},
+		"reordered keys with values": {
+			old:     service("apiKeys: [{value: a}, {value: b}],", "private: true", ""),
+			changed: service("apiKeys: [{value: b}, {value: a}],", "private: true", ""),
+		},
+		"a key in another plan": {
+			old:     service("apiKeys: [{paid: [{value: a}]}],", "private: true", ""),
+			changed: service("apiKeys: [{free: [{value: a}]}],", "private: true", ""),
+			access:  "in the plan paid",
+		},
+		"a moved event": {
+			old:     service("", "later: a", ""),
+			changed: strings.Replace(service("", "later: a", ""), "{f: {events: [", "{g: {events: [{schedule: a}, ", 1),
+		},
+		"included values": {old: service("", "", "custom: ${file(a)}"), changed: service("", "", "custom: ${file(a)}")},
 		"a key for each stage": {
 			old:     service(`apiKeys: ["${self:service}-${sls:stage}"],`, "private: true", ""),
 			changed: service(`apiKeys: ["a-${sls:stage}"],`, "private: true", ""),
@@ -88,7 +107,7 @@ func TestSurroundings(t *testing.T) {
 		"an unknown setting": {
 			old:     service("", "later: a", ""),
 			changed: service("", "later: b", ""),
-			doubt:   "functions.f.events[0].http.later",
+			doubt:   "events[get a].http.later",
 		},
 		"the same unknown setting": {old: service("", "later: a", ""), changed: service("runtime: b,", "later: a", "")},
 		"an included unknown setting": {

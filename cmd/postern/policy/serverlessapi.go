@@ -2,11 +2,13 @@ package policy
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/service/apigateway/openapi"
 	"github.com/posternhq/postern/internal/file/document"
+	"github.com/posternhq/postern/internal/pattern"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -18,7 +20,7 @@ type serverlessReader struct {
 	content *statev1.Deployment
 	// preflights holds the methods that the setting cors adds.
 	preflights []*apigatewayv1.Resource
-	// code maps the name of each function to what it runs, which identifies the function if it is an authorizer.
+	// code maps the name and the logical ID of each function to what it runs, which identifies an authorizer.
 	code map[string]string
 }
 
@@ -43,21 +45,21 @@ func describeServerless(root *document.Value) description {
 	// The comparison takes the last method or authorizer of a name, as the framework does. That method must be an event's own.
 	r.content.Resources = slices.Concat(r.preflights, r.content.Resources)
 	d := description{
-		survey:       surveyOf(root, serverlessSettings),
+		survey:       surveyOf(root, r.settings()),
 		format:       "serverless.yml",
 		remedy:       fromServerless,
 		endpointType: serverlessEndpointType(root),
-		isTypeHidden: serverlessVariable().MatchString(r.text(provider.Get("endpointType"))),
+		isTypeHidden: anyVariable().MatchString(r.text(provider.Get("endpointType"))),
 		endpoints:    textsOf(root, provider.Get("vpcEndpointIds")),
 		keys:         map[string]string{},
 		content:      r.content,
 		hasMethods:   root.Get("functions") != nil || root.Get("service") != nil,
 		isShared:     gateway.Get("restApiId") != nil,
 	}
-	if provider == root {
-		d.survey = surveyOf(root, providerSettings)
+	for _, authorizer := range r.content.GetAuthorizers() {
+		d.followVariables("the authorizer "+authorizer.GetName(), authorizer.GetAuthorizerUri())
 	}
-	r.readKeys(d.keys, cmp.Or(gateway.Get("apiKeys"), provider.Get("apiKeys")), true)
+	r.readKeys(d.keys, cmp.Or(gateway.Get("apiKeys"), provider.Get("apiKeys")), "")
 	var overrides []string
 	for _, f := range r.overrides() {
 		d.requireValues(f.Key, f.Value)
@@ -66,6 +68,17 @@ func describeServerless(root *document.Value) description {
 	slices.Sort(overrides)
 	d.overrides = strings.Join(overrides, ",")
 	return d
+}
+
+// settings returns the table for the file, which may contain only the part below provider.
+func (r *serverlessReader) settings() []setting {
+	switch {
+	case r.root.Get("provider") == nil:
+		return providerSettings
+	case strings.Contains(resolved(r.root, r.root.Get("plugins")).Canonical(), "domain"):
+		return slices.Concat(domainManagerSettings, serverlessSettings)
+	}
+	return serverlessSettings
 }
 
 // resources returns the file's CloudFormation resources, and its extensions of the generated resources.
@@ -110,18 +123,24 @@ func (r *serverlessReader) entries(v *document.Value) []document.Field {
 	return all
 }
 
-// readKeys adds the enabled keys of a list. An item is a name, a map, or, if mayHavePlans is true, a usage plan with its own list.
-func (r *serverlessReader) readKeys(keys map[string]string, list *document.Value, mayHavePlans bool) {
-	for _, key := range cmp.Or(resolved(r.root, list), &document.Value{}).Items {
+// readKeys adds the enabled keys of a list. An item is a name, a map, or a usage plan with its own list. inPlan is a phrase that
+// names the list's plan, or "".
+func (r *serverlessReader) readKeys(keys map[string]string, list *document.Value, inPlan string) {
+	for i, key := range cmp.Or(resolved(r.root, list), &document.Value{}).Items {
 		name := cmp.Or(r.text(key), r.text(key.Get("name")))
-		switch id := cmp.Or(r.text(key.Get("value")), name); {
+		holders := "callers with the API key " + cmp.Or(name, "that has no name") + inPlan
+		switch value := r.text(key.Get("value")); {
 		case strings.EqualFold(r.text(key.Get("enabled")), "false"):
-		case id != "":
+		case value != "":
 			// The value is a secret, so it is never printed.
-			keys[id] = "callers with the API key " + cmp.Or(name, "that has no name")
-		case mayHavePlans:
+			keys[value+inPlan] = holders
+		case name != "":
+			// The framework numbers the keys' resources, so a key that moves is replaced.
+			holders += fmt.Sprintf(", as generated at position %d", i+1)
+			keys[holders] = holders
+		case inPlan == "":
 			for _, plan := range key.Fields {
-				r.readKeys(keys, plan.Value, false)
+				r.readKeys(keys, plan.Value, " in the plan "+plan.Key)
 			}
 		}
 	}
@@ -159,7 +178,7 @@ func (r *serverlessReader) authorize(method *apigatewayv1.Method, v *document.Va
 	authorizer := &apigatewayv1.Authorizer{
 		Name:                         new(cmp.Or(r.text(v.Get("name")), target)),
 		Type:                         new(cmp.Or(kind, "TOKEN")),
-		AuthorizerUri:                new(cmp.Or(r.code[target], target)),
+		AuthorizerUri:                new(cmp.Or(r.code[target], r.code[generatedFunctionIn(target)], target)),
 		IdentitySource:               new(r.text(v.Get("identitySource"))),
 		IdentityValidationExpression: new(r.text(v.Get("identityValidationExpression"))),
 	}
@@ -182,5 +201,14 @@ func (r *serverlessReader) readCode() {
 		for _, key := range []string{"handler", "image", "environment"} {
 			r.code[f.Key] += expanded(r.root, resolved(r.root, resolved(r.root, f.Value).Get(key)).Canonical())
 		}
+		logicalID := strings.NewReplacer("-", "Dash", "_", "Underscore").Replace(f.Key) + "LambdaFunction"
+		r.code[generatedFunctionIn(logicalID)] = r.code[f.Key]
 	}
+}
+
+var generatedFunction = pattern.Lazy(`\w*LambdaFunction\b`)
+
+// generatedFunctionIn returns the logical ID of the project's function that a text refers to, in lower case, or "".
+func generatedFunctionIn(text string) string {
+	return strings.ToLower(generatedFunction().FindString(text))
 }

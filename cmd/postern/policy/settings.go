@@ -145,7 +145,7 @@ var serverlessSettings = []setting{
 		{names: "role iam* kmsKeyArn awsKmsKeyArn fileSystemConfig reservedConcurrency provisionedConcurrency snapStart", role: runsBackend},
 		{names: "onError destinations maximumEventAge maximumRetryAttempts recursiveLoop durableConfig", role: runsBackend},
 		{names: "logs disableLogs logRetentionInDays logDataProtectionPolicy tracing", role: handlesContent},
-		{names: "package dependsOn versionFunction", role: controlsTool},
+		{names: "package dependsOn versionFunction module warmup", role: controlsTool},
 	}}}},
 	{names: "stepFunctions", members: []setting{
 		{names: "stateMachines", members: []setting{{names: "*", members: []setting{eventSettings, {names: "*", role: runsBackend}}}}},
@@ -156,9 +156,13 @@ var serverlessSettings = []setting{
 		{names: "Resources extensions", members: []setting{{names: "*", members: []setting{{names: "*", role: runsBackend}}}}},
 		{names: "Outputs Description Metadata AWSTemplateFormatVersion", role: describes},
 	}},
-	{names: "custom", members: []setting{{names: "customDomain*"}, {names: "*", role: isOnlyReferredTo}}},
-	{names: "params stages useDotenv", role: isOnlyReferredTo},
+	{names: "custom params stages useDotenv x-*", role: isOnlyReferredTo},
 	{names: "layers", role: runsBackend},
 	{names: "org app frameworkVersion package build projectDir configValidationMode variablesResolutionMode", role: controlsTool},
 	{names: "deprecationNotificationMode disabledDeprecations", role: controlsTool},
+}
+
+// domainManagerSettings precede serverlessSettings in a project with the plugin that creates domain names.
+var domainManagerSettings = []setting{
+	{names: "custom", members: []setting{{names: "customDomain*"}, {names: "*", role: isOnlyReferredTo}}},
 }

@@ -3,6 +3,8 @@ package policy
 import (
 	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/posternhq/postern/internal/file/document"
@@ -15,23 +17,34 @@ type survey struct {
 	uncompared map[string]string
 	// unread says which part may decide access, and has its value outside the file. It is empty if no part does.
 	unread string
-	// usesCustom is true if an uncompared setting has a reference that was not expanded, and so may depend on any value under custom.
-	usesCustom bool
 }
 
 func surveyOf(root *document.Value, rows []setting) survey {
 	s := survey{root: root, uncompared: map[string]string{}}
 	s.section("", root, rows)
-	if s.usesCustom {
-		s.noteUncompared("custom", root.Get("custom"))
-	}
 	return s
+}
+
+// matchesKey reports whether a name stands for a key. A final asterisk matches any text.
+func matchesKey(name, key string) bool {
+	prefix, isPattern := strings.CutSuffix(name, "*")
+	return key == name || isPattern && strings.HasPrefix(key, prefix)
+}
+
+func placeBelow(place, key string) string { return strings.TrimPrefix(place+"."+key, ".") }
+
+// placeOfItem names an item of a list. An HTTP event keeps its name if it moves to another position or function.
+func placeOfItem(place string, i int, item *document.Value) string {
+	if event := item.Get("http"); event.Get("path") != nil {
+		return fmt.Sprintf("events[%s %s]", textOf(event.Get("method")), textOf(event.Get("path")))
+	}
+	return fmt.Sprintf("%s[%d]", place, i)
 }
 
 func rowOf(rows []setting, key string) setting {
 	for _, row := range rows {
 		for name := range strings.FieldsSeq(row.names) {
-			if prefix, isPattern := strings.CutSuffix(name, "*"); key == name || isPattern && strings.HasPrefix(key, prefix) {
+			if matchesKey(name, key) {
 				return row
 			}
 		}
@@ -54,10 +67,10 @@ func (s *survey) section(place string, v *document.Value, rows []setting) {
 			s.noteUnread(place, item.Text)
 			continue
 		}
-		s.section(fmt.Sprintf("%s[%d]", place, i), item, rows)
+		s.section(placeOfItem(place, i, item), item, rows)
 	}
 	for _, f := range v.Fields {
-		below := strings.TrimPrefix(place+"."+f.Key, ".")
+		below := placeBelow(place, f.Key)
 		value := resolved(s.root, f.Value)
 		switch row := rowOf(rows, f.Key); {
 		case f.Key == "$ref" && strings.HasPrefix(value.Text, "#/"):
@@ -77,7 +90,8 @@ func (s *survey) section(place string, v *document.Value, rows []setting) {
 // string, because that part is the same for both files.
 func (s *survey) requireValues(place string, v *document.Value) {
 	text := expanded(s.root, v.Text)
-	for _, variable := range serverlessVariable().FindAllString(text, -1) {
+	s.followVariables(place, text)
+	for _, variable := range anyVariable().FindAllString(text, -1) {
 		if variable == text || !commandVariable().MatchString(variable) {
 			s.noteUnread(place, variable)
 		}
@@ -90,15 +104,22 @@ func (s *survey) requireValues(place string, v *document.Value) {
 	}
 }
 
-// noteUncompared records a value that is not compared. A commit can also change a file that the value includes.
+// noteUncompared records a value that is not compared.
 func (s *survey) noteUncompared(place string, v *document.Value) {
-	text := expanded(s.root, v.Canonical())
-	if ownVariableStart().MatchString(text) {
-		s.usesCustom = true
-	}
-	s.uncompared[place] = text
+	s.uncompared[place] = expanded(s.root, v.Canonical())
+	s.followVariables(place, s.uncompared[place])
+}
+
+// followVariables records the values on which an expanded text still depends. A commit can also change a file that the text includes.
+func (s *survey) followVariables(place, text string) {
 	if variable := fileVariable().FindString(text); variable != "" {
 		s.noteUnread(place, variable)
+	}
+	sources := sourcesOf(s.root, text)
+	for _, source := range slices.Sorted(maps.Keys(sources)) {
+		if s.uncompared[source] == "" {
+			s.noteUncompared(source, sources[source])
+		}
 	}
 }
 

@@ -9,31 +9,67 @@ import (
 )
 
 // serverlessVariable matches the start of a value that the Serverless Framework substitutes.
-var serverlessVariable = pattern.Lazy(`\$\{\s*((self|opt|env|param|sls|ssm|cf|file)[:(.]|aws:(accountId|region)\b)[^}"]{0,100}\}?`)
+var serverlessVariable = pattern.Lazy(`\$\{\s*((self|opt|env|param|sls|ssm|cf|file)[:(.]|\w+\(|aws:(accountId|region)\b)[^}"]{0,100}\}?`)
 
 // commandVariable matches a variable whose value comes from the command that deploys a project, and not from the project.
 var commandVariable = pattern.Lazy(`^\$\{\s*(opt|sls|aws):[^$]*$`)
 
 // fileVariable matches the start of a variable that includes a file.
-var fileVariable = pattern.Lazy(`\$\{\s*file\([^}"]{0,100}\}?`)
+var fileVariable = pattern.Lazy(`(\$\{|,)\s*file\([^}"]{0,100}\}?`)
 
-// ownVariableStart matches the start of any reference to the same file, which may contain further variables.
-var ownVariableStart = pattern.Lazy(`\$\{\s*self:`)
+// anyVariable is like serverlessVariable, but also matches the sources that plugins add, and so the variables of IAM policies too.
+var anyVariable = pattern.Lazy(`\$\{\s*(ssm\.|cf\.|\w+\(|\w+:[^:])[^}"]{0,100}\}?`)
+
+// referenceStart matches the fixed start of a reference to the same file, and the dollar sign of a variable that continues it.
+var referenceStart = pattern.Lazy(`[{,]\s*(self|param):([\w.-]*)(\$?)`)
 
 // ownVariable matches a reference to another value in the same file.
 var ownVariable = pattern.Lazy(`\$\{\s*self:([\w.-]+)\s*\}`)
 
 // resolved follows a value that is only one such reference. It returns any other value unchanged.
 func resolved(root, v *document.Value) *document.Value {
-	match := ownVariable().FindStringSubmatch(textOf(v))
-	if match == nil || match[0] != v.Text {
-		return v
+	for range maxExpansions {
+		match := ownVariable().FindStringSubmatch(textOf(v))
+		if match == nil || match[0] != v.Text {
+			break
+		}
+		target := root
+		for key := range strings.SplitSeq(match[1], ".") {
+			target = target.Get(key)
+		}
+		v = cmp.Or(target, v)
 	}
-	target := root
-	for key := range strings.SplitSeq(match[1], ".") {
-		target = target.Get(key)
+	return v
+}
+
+// sourcesOf returns the parts of the file from which the variables in a text may take their values, by their places.
+func sourcesOf(root *document.Value, text string) map[string]*document.Value {
+	sources := map[string]*document.Value{}
+	for _, match := range referenceStart().FindAllStringSubmatch(text, -1) {
+		path := match[2] + strings.Replace(match[3], "$", "*", 1)
+		paths := []string{path}
+		if match[1] == "param" {
+			paths = []string{"params.*." + path, "stages.*.params." + path}
+		}
+		for _, path := range paths {
+			addSources(sources, "", root, path)
+		}
 	}
-	return cmp.Or(target, v)
+	return sources
+}
+
+// addSources adds the values at a path below v. A value on the way that is no map stands for everything below it.
+func addSources(sources map[string]*document.Value, place string, v *document.Value, path string) {
+	if path == "" || v.Kind != document.Map {
+		sources[place] = v
+		return
+	}
+	name, rest, _ := strings.Cut(path, ".")
+	for _, f := range v.Fields {
+		if matchesKey(name, f.Key) {
+			addSources(sources, placeBelow(place, f.Key), f.Value, rest)
+		}
+	}
 }
 
 // These limits end the expansion of references that refer to each other.

@@ -1,0 +1,82 @@
+package policy
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/posternhq/postern/dataplane/policy"
+)
+
+// serviceWithVariables has a word in upper case for each setting and value that a test replaces.
+const serviceWithVariables = `service: a
+plugins: [serverless-domain-manager]
+provider:
+  endpointType: "TYPE"
+  apiGateway: {usagePlan: {quota: {limit: "QUOTA"}}, resourcePolicy: [` + statement + `]}
+functions:
+  check: {handler: a, environment: {token: "TOKEN"}}
+  other-check: {handler: "HANDLER"}
+  list:
+    memorySize: ${self:custom.memory}
+    events:
+    - http: {method: get, path: a, authorizer: check, private: "KEYED"}
+    - http: {method: put, path: a, authorizer: {name: b, arn: !GetAtt OtherDashcheckLambdaFunction.Arn }}
+custom:
+  customDomain: {domainName: "DOMAIN"}
+  memory: MEMORY
+  plain: VALUE
+  chain: ${self:custom.plain}
+  by: {dev: VALUE}
+  of-dev: VALUE
+  deep:
+    dev: ${param:first}
+params: {default: {first: VALUE, memory: MEMORY}}
+stages: {dev: {params: {second: VALUE, memory: MEMORY}}}
+`
+
+// However a setting takes its value from the file, the gate notices a change of that value. The gate ignores the values beside it,
+// unless the setting is compared, and so must be known.
+func TestEveryVariableIsFollowed(t *testing.T) {
+	uses := map[string]struct {
+		old, changed string
+		isCompared   bool
+	}{
+		"TYPE":    {"private", "regional", true},
+		"KEYED":   {"true", "false", true},
+		"QUOTA":   {"1000", "1", false},
+		"TOKEN":   {"a", "b", false},
+		"HANDLER": {"a", "b", false},
+		"DOMAIN":  {"a", "b", false},
+	}
+	for _, variable := range []string{
+		"${self:custom.plain}",
+		"${self:custom.chain}",
+		"${self:custom.by.${sls:stage}}",
+		"${self:custom.of-${sls:stage}}",
+		"${self:custom.deep.${sls:stage}}",
+		"${opt:value, self:custom.plain}",
+		"${strToBool(${self:custom.plain})}",
+		"${vault:${self:custom.plain}}",
+		"${param:first}",
+		"${param:second}",
+		"${file(values.yml)}",
+		"${opt:value, file(values.yml)}",
+	} {
+		for word, use := range uses {
+			write := func(value, memory string) policyFile {
+				text := strings.NewReplacer(word, variable, "VALUE", value, "MEMORY", memory).Replace(serviceWithVariables)
+				return must(parsePolicy("file", []byte(text), policy.Parse))
+			}
+			passes := func(changed policyFile) bool {
+				got := compareSurroundings(write(use.old, "128"), changed, false)
+				return len(got.access)+len(got.doubts) == 0
+			}
+			if passes(write(use.changed, "128")) {
+				t.Errorf("%s: a change of %s passes", word, variable)
+			}
+			if !use.isCompared && !strings.Contains(variable, "file(") && !passes(write(use.old, "256")) {
+				t.Errorf("%s: another memory size fails beside %s", word, variable)
+			}
+		}
+	}
+}
