@@ -61,8 +61,12 @@ func (l *Lab) InjectFault(ctx context.Context, f fault.Fault, lasts time.Duratio
 	}
 	// Record the fault first, because clients notice it before the supervisor responds.
 	began, key := time.Now(), l.recordFaultStart(in.String(), affectedMembers(in))
-	request := supervision.Wanted{Fault: in, ForMS: leaseDuration.Milliseconds(), ConfirmTimeoutMS: confirmationPatience.Milliseconds()}
-	a, err := l.client.AddFault(ctx, request)
+	a, err := l.client.AddFault(ctx, supervision.Wanted{
+		Fault:            in,
+		ForMS:            leaseDuration.Milliseconds(),
+		IsHolder:         true,
+		ConfirmTimeoutMS: confirmationPatience.Milliseconds(),
+	})
 	if err != nil {
 		l.recordFaultEnd(key)
 		metTraffic()

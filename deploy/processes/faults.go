@@ -72,8 +72,7 @@ type lease struct {
 	fault fault.Fault
 	// until is when the fault expires, or zero if it never does. It is guarded by Faults.mu.
 	until time.Time
-	// renewed is true if the request gave no duration, which means that the requesting command keeps
-	// renewing the fault while it runs.
+	// renewed is true if the requesting command keeps renewing the fault while it runs.
 	renewed bool
 	// expiring is true while Run is trying to end the expired fault. Faults.mu guards it.
 	expiring bool
@@ -171,7 +170,7 @@ func (f *Faults) addFault(ctx context.Context, w supervision.Wanted) (supervisio
 
 // begin applies a fault that the supervisor applies itself, and adds the lease of any fault.
 func (f *Faults) begin(ctx context.Context, resolved fault.Fault, w supervision.Wanted) (l *lease, out supervision.Added, err error) {
-	l = &lease{fault: resolved, renewed: !w.UntilCleared && w.ForMS <= 0}
+	l = &lease{fault: resolved, renewed: w.IsHolder || !w.UntilCleared && w.ForMS <= 0}
 	switch {
 	case resolved.Kind == fault.Process, resolved.Kind == fault.Certificate:
 		l.undo, err = f.cfg.Impose(ctx, resolved)
@@ -185,6 +184,11 @@ func (f *Faults) begin(ctx context.Context, resolved fault.Fault, w supervision.
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	for _, earlier := range f.leases {
+		if !earlier.renewed && resolved.RepeatsBackendFault(earlier.fault) {
+			earlier.markEnded(supervision.ReplacedBy(resolved.String()))
+		}
+	}
 	f.leaseCount++
 	l.id = strconv.Itoa(f.leaseCount)
 	switch {

@@ -50,7 +50,9 @@ func (f *Faults) storeInCluster(ctx context.Context, l *lease) (replaced string,
 	for _, earlier := range f.leases {
 		switch {
 		case !earlier.isActive() || !l.fault.SharesRecordWith(earlier.fault):
-		case earlier.until.IsZero():
+		case response.GetReplaced() == nil:
+			earlier.markEnded(supervision.Removed)
+		case !earlier.renewed:
 			// No command holds the earlier fault, so even the very same fault replaces it.
 			earlier.markEnded(supervision.ReplacedBy(l.fault.String()))
 		default:

@@ -75,7 +75,7 @@ func (p *recordingParty) hold(text string) supervision.Added {
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	added, err := p.addFault(p.t.Context(), supervision.Wanted{Fault: f, ForMS: time.Hour.Milliseconds()})
+	added, err := p.addFault(p.t.Context(), supervision.Wanted{Fault: f, ForMS: time.Hour.Milliseconds(), IsHolder: true})
 	if err != nil {
 		p.t.Fatal(err)
 	}
@@ -162,5 +162,28 @@ func TestLeaseFollowsItsRecord(t *testing.T) {
 	p.lags["dns-lag@ns1"] = 2000
 	if got := p.release(held).EndedBy; got == "" || len(p.lags) != 1 {
 		t.Errorf("after another command has replaced the record, the fault was %q, and the records are %v", got, p.lags)
+	}
+}
+
+func TestRemovedFaultDoesNotAdoptALaterRecord(t *testing.T) {
+	p := newRecordingParty(t)
+	p.hold("dns ns1 lag 1s")
+	clear(p.lags)
+	p.release(p.hold("dns ns1 lag 1s"))
+	p.expectLag(0)
+}
+
+func TestFaultWithoutAHolderIsReplacedByItself(t *testing.T) {
+	for _, text := range []string{"dns ns1 lag 1s", "backend 127.0.0.1:9 refuse"} {
+		p := newRecordingParty(t)
+		first := p.hold(text)
+		if _, err := p.addFault(t.Context(), supervision.Wanted{Fault: first.Fault.Fault, ForMS: time.Hour.Milliseconds()}); err != nil {
+			t.Fatal(err)
+		}
+		if got := p.release(first).EndedBy; got != "" {
+			t.Errorf("%s: a holder's fault was %s", text, got)
+		}
+		p.release(p.hold(text))
+		p.expectLag(0)
 	}
 }

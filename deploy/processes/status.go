@@ -144,6 +144,9 @@ func (s *Supervisor) Status(ctx context.Context) Status {
 	}
 	asking.Wait()
 	if s.faults != nil {
+		if cluster.GetLeader() != "" {
+			s.faults.followRecords(ctx)
+		}
 		out.Faults = s.faults.List()
 	}
 	out.Version, out.Leader = cluster.GetIndex(), cluster.GetLeader()

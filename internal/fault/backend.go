@@ -2,6 +2,12 @@ package fault
 
 import "strings"
 
+// RepeatsBackendFault reports whether both faults are the very same backend fault. The later one then replaces the earlier one,
+// and begins without hits. Different faults of one backend act together.
+func (f Fault) RepeatsBackendFault(earlier Fault) bool {
+	return f.Kind == Backend && f.String() == earlier.String()
+}
+
 // selectFaults decides which backend faults affect a new connection or the next request on a connection, and lists the others
 // in to.spared. The effect Refuse counts only new connections, and the other effects count only requests.
 func (s *state) selectFaults(to *peer, isDial bool) {

@@ -50,6 +50,7 @@ func (l *Local) Add(f Fault, lasts time.Duration) *adminv1.DnsFault {
 		added.ends = time.Now().Add(lasts)
 		time.AfterFunc(lasts, func() { l.Clear(func(id string) bool { return id == added.ID }) })
 	}
+	l.backends = slices.DeleteFunc(l.backends, func(earlier localFault) bool { return f.RepeatsBackendFault(earlier.Fault) })
 	l.backends = append(l.backends, added)
 	l.updateEdges()
 	return l.describe(added)

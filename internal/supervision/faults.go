@@ -84,6 +84,8 @@ type Wanted struct {
 	ForMS int64 `json:"for_ms,omitempty"`
 	// UntilCleared adds a fault that does not expire, regardless of ForMS.
 	UntilCleared bool `json:"until_cleared,omitempty"`
+	// IsHolder is true if the caller will renew the fault. A request without a duration implies that.
+	IsHolder bool `json:"holder,omitempty"`
 	// ConfirmTimeoutMS is how long to keep asking the processes that have not confirmed the fault; 0 means to ask once.
 	ConfirmTimeoutMS int64 `json:"patience_ms,omitempty"`
 }

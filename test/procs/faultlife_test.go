@@ -212,7 +212,8 @@ func (l *faultLife) add(target string, f *expectedFault) {
 	if l.library != nil {
 		mustAll(l.t, l.library.AddFault(l.t.Context(), f.text))
 	} else {
-		l.order(http.MethodPost, "/_postern/faults", fmt.Sprintf(`{"fault": %q}`, f.text), nil)
+		duration := []string{"", `, "for_ms": 3600000`}[l.random.IntN(2)]
+		l.order(http.MethodPost, "/_postern/faults", fmt.Sprintf(`{"fault": %q%s}`, f.text, duration), nil)
 	}
 	l.faults[target] = f
 }
@@ -224,15 +225,20 @@ func (l *faultLife) replace() {
 }
 
 func (l *faultLife) addAgain() {
-	target, f := l.drawFault(l.drawTarget())
-	l.add(target, f)
+	l.add(l.drawFault(l.drawTarget()))
 	l.call()
-	l.add(target, &expectedFault{text: f.text, status: f.status, first: f.first})
+	for _, target := range slices.Sorted(maps.Keys(l.faults)) {
+		f := l.faults[target]
+		l.add(target, &expectedFault{text: f.text, status: f.status, first: f.first})
+	}
 }
 
 // expire replaces a fault with one that ends by itself.
 func (l *faultLife) expire() {
 	target, f := l.drawFault("api shop")
+	if l.random.IntN(2) == 0 {
+		l.add(target, f)
+	}
 	l.order(http.MethodPost, "/_postern/faults", fmt.Sprintf(`{"fault": %q, "for_ms": 50}`, f.text), nil)
 	delete(l.faults, target)
 	eventually(l.t, "the end of "+f.text, func() error {
