@@ -78,3 +78,29 @@ func TestHitsByFault(t *testing.T) {
 		t.Errorf("hits %v, want %v", got, want)
 	}
 }
+
+func TestFaultsOfSnapshotsAreToldApart(t *testing.T) {
+	s := NewSet("n1")
+	faults := must(t, "snapshots edge1 late 1s", "snapshots edge1 corrupt", "link edge1 n1 corrupt 5%", "snapshots edge2 old")
+	s.Hold(faults...)
+	effect, _ := s.Snapshots("edge1")
+	s.HitSnapshots("edge1", effect)
+	if hits := s.Hits(); len(hits) != 1 || hits[faults[1].ID] != 1 {
+		t.Errorf("the effect %s has the hits %v", effect, hits)
+	}
+	if delay, changed := s.SnapshotDelay("edge2"); delay != 0 || changed != nil {
+		t.Errorf("another edge has the delay %v", delay)
+	}
+}
+
+func TestFaultWithANewIDHasItsOwnHits(t *testing.T) {
+	s := NewSet("n1")
+	defer s.Put()
+	for _, id := range []string{"1", "2"} {
+		s.Put(Leased{ID: id, Fault: must(t, "certificate n1 expired")[0].Fault})
+		s.HitCertificate()
+		if hits := s.Hits(); hits[id] != 1 {
+			t.Errorf("fault %s: got the hits %v", id, hits)
+		}
+	}
+}

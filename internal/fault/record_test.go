@@ -3,6 +3,8 @@ package fault
 import (
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -40,6 +42,9 @@ func TestReplaces(t *testing.T) {
 		{"dns a.example lag 1s", "dns A.example lag 2s", true},
 		{"dns a.example lag 1s", "dns A.example lag 1s", false},
 		{"dns a.example lag 1s", "dns a.example down", false},
+		{"dns ns1 lag 1s", "dns ns2 lag 2s", false},
+		{"disk all slow 1s", "dns all slow 2s", false},
+		{"dns all slow 1s", "disk all slow 2s", false},
 		{"dns all down", "api all down", false},
 		{"backend 127.0.0.1:1 down", "backend 127.0.0.1:1 slow 1s", false},
 		{"disk n1 full", "dns n1.example down", false},
@@ -47,6 +52,29 @@ func TestReplaces(t *testing.T) {
 		pair := must(t, row.earlier, row.later)
 		if got := pair[1].Fault.Replaces(pair[0].Fault); got != row.replaces {
 			t.Errorf("%q replaces %q = %t, want %t", row.later, row.earlier, got, row.replaces)
+		}
+	}
+}
+
+func TestTargetsOfRecords(t *testing.T) {
+	for text, want := range map[string]*adminv1.SetDnsFaultRequest{
+		"dns all down":             {Kind: "dns-down"},
+		"dns ns1 down":             {Kind: "dns-down", Place: "ns1"},
+		"dns *.example down":       {Kind: "dns-down", Zone: "example."},
+		"api all down":             {Outage: "api all down"},
+		"backend 127.0.0.1:1 down": {Outage: "backend 127.0.0.1:1 down"},
+	} {
+		if got := Record(must(t, text)[0].Fault); !proto.Equal(got, want) {
+			t.Errorf("%s: got %v, want %v", text, got, want)
+		}
+	}
+}
+
+func TestOnlyAnotherFaultIsReportedAsReplaced(t *testing.T) {
+	stored := &adminv1.SetDnsFaultResponse{Replaced: &adminv1.DnsFault{Outage: "api all down"}}
+	for text, want := range map[string]string{"api all down": "", "api all slow 1s": "api all down"} {
+		if got := must(t, text)[0].Fault.ReplacedText(stored); got != want {
+			t.Errorf("%s has replaced %q, want %q", text, got, want)
 		}
 	}
 }
