@@ -80,14 +80,19 @@ func (l *Load) invokePolicyAPI(ctx context.Context, c *client, n int) {
 			line.Outcome, line.Error = history.Failed, err.Error()
 			return
 		}
-		line.Version, _ = strconv.ParseUint(resp.Header.Get("x-postern-version"), 10, 64)
-		switch resp.StatusCode {
-		case http.StatusOK:
-			line.Outcome, line.Value = history.OK, history.Allowed
-		case http.StatusForbidden:
-			line.Outcome, line.Value = history.OK, history.Denied
-		default:
-			line.Outcome, line.Error = history.Failed, fmt.Sprintf("%d %s", resp.StatusCode, body)
-		}
+		recordPolicyResponse(line, resp, body)
 	})
+}
+
+// recordPolicyResponse records what the policy has decided. An injected 403 has no error type, and is no such decision.
+func recordPolicyResponse(line *history.Line, resp *http.Response, body []byte) {
+	line.Version, _ = strconv.ParseUint(resp.Header.Get("x-postern-version"), 10, 64)
+	switch {
+	case resp.StatusCode == http.StatusOK:
+		line.Outcome, line.Value = history.OK, history.Allowed
+	case resp.StatusCode == http.StatusForbidden && resp.Header.Get("X-Amzn-Errortype") != "":
+		line.Outcome, line.Value = history.OK, history.Denied
+	default:
+		line.Outcome, line.Error = history.Failed, fmt.Sprintf("%d %s", resp.StatusCode, body)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"testing"
 
@@ -11,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/internal/requestfeed"
 )
 
 func TestOnlyAClientErrorProvesThatAWriteHadNoEffect(t *testing.T) {
@@ -63,6 +65,32 @@ func TestSilentNodesThatMayLead(t *testing.T) {
 	} {
 		if got := silentNodesThatMayLead(c.failures, 3); !slices.Equal(got, c.want) {
 			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
+		}
+	}
+}
+
+func TestInjected403IsNoDenial(t *testing.T) {
+	for errorType, want := range map[string]string{"AccessDeniedException": history.Denied, "": ""} {
+		var got history.Line
+		recordPolicyResponse(&got, &http.Response{StatusCode: 403, Header: http.Header{"X-Amzn-Errortype": {errorType}}}, nil)
+		if got.Value != want {
+			t.Errorf("the error type %q gives %q, want %q", errorType, got.Value, want)
+		}
+	}
+}
+
+func TestCallsToNodesAreNoHitsBesideAProgram(t *testing.T) {
+	for _, hasProgram := range []bool{false, true} {
+		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("x-postern-version", "1")
+			if got := requestfeed.IsUncounted(r); got != hasProgram {
+				t.Errorf("the call is uncounted = %t, want %t", got, hasProgram)
+			}
+		}))
+		t.Cleanup(node.Close)
+		l := &Load{cfg: Config{Transport: &Sockets{IsBesideProgram: hasProgram}}, userAgent: requestfeed.LoadAgent}
+		if _, err := l.callAPIGateway(t.Context(), Member{API: node.Listener.Addr().String()}, "GET", "/", "", nil, nil); err != nil {
+			t.Error(err)
 		}
 	}
 }

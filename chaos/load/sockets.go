@@ -47,7 +47,11 @@ type Sockets struct {
 var nodeConnections = &http.Transport{MaxIdleConnsPerHost: maxInFlight, IdleConnTimeout: 10 * time.Second}
 
 // RoundTrip implements Transport.
-func (*Sockets) RoundTrip(r *http.Request) (*http.Response, error) {
+func (s *Sockets) RoundTrip(r *http.Request) (*http.Response, error) {
+	if s.IsBesideProgram {
+		r = r.Clone(r.Context())
+		r.Header.Set(requestfeed.UncountedHeader, "true")
+	}
 	return nodeConnections.RoundTrip(r)
 }
 
