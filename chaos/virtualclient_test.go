@@ -144,7 +144,7 @@ func (w *virtualWorld) Start(ctx context.Context, cmd *exec.Cmd) (wait func() er
 		fmt.Fprintln(cmd.Stderr, greeting)
 		switch hasFailed := w.send(ctx).hasFailed; {
 		case hasFailed && w.client.hidesFailures:
-			fmt.Fprintln(cmd.Stderr, "request failed")
+			fmt.Fprintln(cmd.Stderr, `{"time":2,"level":"error"}`)
 		case hasFailed:
 			return errors.New("exit status 1")
 		}
@@ -153,7 +153,7 @@ func (w *virtualWorld) Start(ctx context.Context, cmd *exec.Cmd) (wait func() er
 }
 
 // greeting is what a program writes to standard error when it starts.
-const greeting = "Picked up JAVA_TOOL_OPTIONS"
+const greeting = "Picked up JAVA_TOOL_OPTIONS\n" + `{"time":1,"level":"info"}`
 
 func (w *virtualWorld) loop(ctx context.Context, cmd *exec.Cmd) error {
 	fmt.Fprintln(cmd.Stderr, greeting)

@@ -89,22 +89,29 @@ func (s Summary) MissedSteps() (names []string) {
 // maxMissChance is the highest probability with which a program that shows no effect may have missed a fault.
 const maxMissChance = 0.01
 
-// UncertainSteps names the steps whose faults the user's program may have missed by chance, although they have hits. The hits
-// of a link or of DNS include those of the built-in load, because a packet does not say who has sent it.
-func (s Summary) UncertainSteps() (names []string) {
+// UncertainSteps names the steps whose faults the user's program may have missed, although they have hits. The hits of a link or
+// of DNS include those of the built-in load, because a packet does not say who has sent it.
+func (s Summary) UncertainSteps(isPersistent bool) (names []string) {
 	for _, e := range s.Effects {
-		f, _ := fault.Parse(e.Fault)
-		hasLoad := len(e.Services) > 1
-		if !e.hasProgram() || !hasLoad || !f.IsPartial() || f.Kind != fault.DNS && !f.IsOnClientLink() {
-			continue
-		}
-		own := e.Services[0]
-		missChance := math.Pow(1-f.Percent/100, float64(own.Periods[experiment.PeriodDuring].Requests))
-		if own.damage.failed+own.damage.slow == 0 && missChance > maxMissChance {
+		if hasLoad := len(e.Services) > 1; hasLoad && e.hasProgram() && e.mayHaveHitOnlyLoad(isPersistent) {
 			names = append(names, e.Step)
 		}
 	}
 	return names
+}
+
+func (e Effect) mayHaveHitOnlyLoad(isPersistent bool) bool {
+	f, _ := fault.Parse(e.Fault)
+	own := e.Services[0]
+	switch {
+	case own.damage.failed > 0, f.Kind != fault.DNS && !f.IsOnClientLink():
+		return false
+	case f.Kind == fault.DNS && isPersistent:
+		// A program that keeps its connections asks for no name, and a busy machine can slow a request down.
+		return !f.Has(fault.Slows) || own.damage.slow == 0
+	}
+	missChance := math.Pow(1-f.Percent/100, float64(own.Periods[experiment.PeriodDuring].Requests))
+	return f.IsPartial() && own.damage.slow == 0 && missChance > maxMissChance
 }
 
 // IsProgramUntimed reports whether the user's program has printed results without their durations.

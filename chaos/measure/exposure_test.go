@@ -100,7 +100,30 @@ func TestStepsThatAProgramMayHaveMissed(t *testing.T) {
 		if c.hasLoad {
 			effect.Services = append(effect.Services, ServiceEffect{})
 		}
-		if got := len(Summary{Effects: []Effect{effect}}.UncertainSteps()) > 0; got != c.want {
+		if got := len(Summary{Effects: []Effect{effect}}.UncertainSteps(false)) > 0; got != c.want {
+			t.Errorf("%+v: got %t", c, got)
+		}
+	}
+}
+
+func TestPooledProgramMayMissAFaultOfDNS(t *testing.T) {
+	for _, c := range []struct {
+		fault              string
+		slow               int
+		isPersistent, want bool
+	}{
+		{"dns all servfail", 0, true, true},
+		{"dns all servfail 50%", 1, true, true},
+		{"dns all slow 1s", 0, true, true},
+		{"dns all slow 1s", 1, true, false},
+		{"dns all servfail 50%", 0, false, false},
+		{"links clients edges loss 1%", 1, true, false},
+		{"links clients edges reset 50%", 0, true, false},
+	} {
+		own := ServiceEffect{IsAtClient: true, Periods: map[experiment.Period]Figures{experiment.PeriodDuring: {Requests: 200}}}
+		own.damage.slow = c.slow
+		s := Summary{Effects: []Effect{{Fault: c.fault, Services: []ServiceEffect{own, {}}}}}
+		if got := len(s.UncertainSteps(c.isPersistent)) > 0; got != c.want {
 			t.Errorf("%+v: got %t", c, got)
 		}
 	}

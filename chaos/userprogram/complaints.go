@@ -10,9 +10,9 @@ import (
 // Complaints holds the last lines of standard error that may describe failed requests for which a program has reported no
 // failure. A field is empty if there is no such line.
 type Complaints struct {
-	// New is a line that the program had not written before the first fault.
+	// New is a line that the program had not written during its first, healthy requests.
 	New string
-	// Unusual is a line that differs from those before the first fault in more than its numbers.
+	// Unusual is a line that differs from those early lines in more than its numbers.
 	Unusual string
 	// InPause is a line that came while the program printed no result for an unusually long time.
 	InPause string
@@ -25,15 +25,19 @@ const maxUsualLines = 10_000
 // concurrent use.
 type complaintFinder struct {
 	mu sync.Mutex
-	// usual holds each line from before the first fault, with and without its numbers.
+	// usual holds each early line, and its shape.
 	usual      map[string]bool
 	isWatching bool
 	found      Complaints
 }
 
-func withoutNumbers(line string) string {
-	hasDigit := func(word string) bool { return strings.ContainsFunc(word, unicode.IsDigit) }
-	return strings.Join(slices.DeleteFunc(strings.Fields(line), hasDigit), " ")
+// shapeOf returns the words of a line that are neither numbers nor IDs. Punctuation separates words too, as in compact JSON.
+func shapeOf(line string) string {
+	isSeparator := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '-' }
+	isNoWord := func(field string) bool {
+		return strings.ContainsFunc(field, unicode.IsDigit) || !strings.ContainsFunc(field, unicode.IsLetter)
+	}
+	return strings.Join(slices.DeleteFunc(strings.FieldsFunc(line, isSeparator), isNoWord), " ")
 }
 
 func (f *complaintFinder) add(line string) {
@@ -42,18 +46,18 @@ func (f *complaintFinder) add(line string) {
 	defer f.mu.Unlock()
 	switch {
 	case line == "" || f.usual[line]:
-	case f.isWatching && f.usual[withoutNumbers(line)]:
+	case f.isWatching && f.usual[shapeOf(line)]:
 		f.found.New = line
 	case f.isWatching:
 		f.found.New = line
 		f.found.Unusual = line
 	case len(f.usual) < maxUsualLines:
 		f.usual[line] = true
-		f.usual[withoutNumbers(line)] = true
+		f.usual[shapeOf(line)] = true
 	}
 }
 
-// watch ends the time before the first fault.
+// watch ends the time of the early lines.
 func (f *complaintFinder) watch() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -233,3 +233,15 @@ func TestOnlyOddLinesGetALessonAboutTheFormat(t *testing.T) {
 		}
 	}
 }
+
+func TestShapesOfLines(t *testing.T) {
+	for pair, want := range map[[2]string]bool{
+		{`{"ts":1,"level":"info"}`, `{"ts":2,"level":"error"}`}:                     false,
+		{`{"ts":1,"id":"0f3a-beef"}`, `{"ts":2,"id":"77c1-face"}`}:                  true,
+		{"100 2 --:--:-- 31k", "0 0 --:--:-- --:--:-- 0\r100 2 0:00:01 --:--:-- 2"}: true,
+	} {
+		if got := shapeOf(pair[0]) == shapeOf(pair[1]); got != want {
+			t.Errorf("%q have the same shape = %t", pair, got)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/runner"
 	"github.com/posternhq/postern/chaos/userprogram"
 	"github.com/posternhq/postern/chaos/usertraffic"
@@ -42,8 +43,8 @@ func (p *Program) judge(e *experiment.Experiment, j *runner.Journal, cfg Config)
 	for _, name := range p.UncertainSteps {
 		if isGate(e, j, cfg) {
 			judged.findings = append(judged.findings, Finding{Kind: "step", Name: name, Result: NotTested,
-				Why: "your program sent too few requests to be sure to meet the fault, whose hits may all be the built-in load's; " +
-					"lengthen the fault, as with --for, or use --rate 0"})
+				Why: "your program may have sent too few requests or DNS queries to meet the fault, whose hits may all be the " +
+					"built-in load's; use --rate 0, so that only its own hits count"})
 		}
 	}
 	for _, f := range t.faults {
@@ -121,8 +122,9 @@ func (p *Program) addEvidence(result *evidence.Result, e *experiment.Experiment,
 
 // findComplaint returns a line of standard error that may stand for a failure which the program has not reported, or "".
 func (p *Program) findComplaint(j *runner.Journal, reported *usertraffic.Coverage) string {
-	canActUnseen := func(kind fault.Kind) bool { return kind != fault.API && kind != fault.Backend }
-	mayFailUnseen := slices.ContainsFunc(kindsOfFaults(j), canActUnseen)
+	// The edges may not have reported the last requests yet.
+	callsOtherServers := 10*p.AtEdges.Requests < 9*reported.Requests
+	mayFailUnseen := callsOtherServers || slices.ContainsFunc(faultsOf(j), faultStep.canActUnseen)
 	hasReported := len(j.Run) > 0 && slices.ContainsFunc(reported.Failures, judgedPeriod(j).Contains)
 	switch c := p.Complaints; {
 	case p.AtEdges.Errors > reported.Errors && c.New != "":
@@ -131,4 +133,13 @@ func (p *Program) findComplaint(j *runner.Journal, reported *usertraffic.Coverag
 		return c.Unusual
 	}
 	return p.Complaints.InPause
+}
+
+// canActUnseen reports whether a step can fail a program's request without an error at an edge.
+func (s faultStep) canActUnseen() bool {
+	if s.step.Injection == nil {
+		return true
+	}
+	f := s.step.Injection.Fault
+	return f.Kind == fault.Calls || usertraffic.CanActUnseen(history.Line{Value: f.String(), Members: slices.Concat(f.On, f.To)})
 }

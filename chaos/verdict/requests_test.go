@@ -177,7 +177,23 @@ func TestClientThatReportsItself(t *testing.T) {
 	routine := userprogram.Complaints{New: "request 8"}
 	throttle := inject("a", "fault: calls ec2 throttle").pausing(1, 4)
 	method := steps{timed, own}
+	under := func(fault string) steps { return steps{inject("a", "fault: "+fault).pausing(1, 4), own} }
+	warning := func(atEdges int, reported Config) Config {
+		complaints := userprogram.Complaints{New: "warning", Unusual: "warning"}
+		return reporting(Program{Complaints: complaints, AtEdges: &coverage{Requests: atEdges}}, reported)
+	}
+	const doubt = "--accept failed-requests"
 	checkStories(t, map[string]story{
+		"a warning while a node pauses": {more: client, method: under("process n1 pause"), cfg: warning(9999, fine)},
+		"a warning of a node's client":  {more: client, method: under("process n1 pause"), cfg: warning(0, fine), code: 2, says: doubt},
+		"a warning without an edge":     {more: client, method: under("process edge1 kill"), cfg: warning(9999, fine), code: 2, says: doubt},
+		"a warning under throttling":    {more: client, method: steps{throttle, own}, cfg: warning(9999, fine), code: 2, says: doubt},
+		"a warning after a script":      {more: client, method: steps{deploy, own}, cfg: warning(9999, fine), code: 2, says: doubt},
+		"a warning about a failure":     {more: client, method: under("dns all down"), cfg: warning(9999, failedAt(2))},
+		"a pause beside errors": {
+			more: client, method: under("dns all down"), code: 2, says: doubt,
+			cfg: reporting(Program{Complaints: userprogram.Complaints{InPause: "timeout"}, AtEdges: refused.AtEdges}, fine),
+		},
 		"a gap": {more: client, method: method, cfg: reporting(Program{}, fine), says: "own is held", omits: "scope"},
 		"an early probe": {
 			more: client, method: steps{own, timed, front}, cfg: reporting(Program{}, fine), code: 2, says: "it last ran before the step",
