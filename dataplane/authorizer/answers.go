@@ -1,6 +1,7 @@
 package authorizer
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
@@ -17,9 +18,10 @@ import (
 // Answers caches the results of authorizer functions and token verifications, keyed by a hash of the
 // caller's tokens. The zero value is ready for use.
 type Answers struct {
-	asking singleflight.Group
-	mu     sync.Mutex
-	kept   *simplelru.LRU[string, kept]
+	asking  singleflight.Group
+	demands demands
+	mu      sync.Mutex
+	kept    *simplelru.LRU[string, kept]
 }
 
 type kept struct {
@@ -43,10 +45,12 @@ type Freshness struct {
 const maxKept = 10_000
 
 // Of returns the answer for a caller. It calls ask unless a fresh answer is cached; concurrent calls for
-// the same caller share one call of ask.
-func (a *Answers) Of(p *Plan, identity []string, f Freshness, ask func() (*Answer, error)) (*Answer, error) {
+// the same caller share one call of ask. The context of that call ends when no client needs the answer any more.
+func (a *Answers) Of(
+	client context.Context, p *Plan, identity []string, f Freshness, ask func(context.Context) (*Answer, error),
+) (*Answer, error) {
 	if !p.IsCached() {
-		return ask()
+		return ask(client)
 	}
 	key := keyOf(p, identity)
 	if answer := a.find(key, f); answer != nil {
@@ -57,6 +61,8 @@ func (a *Answers) Of(p *Plan, identity []string, f Freshness, ask func() (*Answe
 		// Do not share a call that began under an older version.
 		flight += strconv.FormatUint(f.Version, 10)
 	}
+	needed, done := a.demands.join(client, flight)
+	defer done()
 	for {
 		hasAsked := false
 		answer, err, _ := a.asking.Do(flight, func() (any, error) {
@@ -65,7 +71,7 @@ func (a *Answers) Of(p *Plan, identity []string, f Freshness, ask func() (*Answe
 			if answer := a.find(key, f); answer != nil {
 				return answer, nil
 			}
-			answer, err := ask()
+			answer, err := ask(needed)
 			if err == nil {
 				a.keep(key, kept{answer: answer, since: f.Now, until: f.Now.Add(p.ttl), version: f.Version})
 			}

@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -137,7 +138,7 @@ func (e *Edge) callLambdaAuthorizer(q *request, r *http.Request, c *policy.Combi
 		return v
 	}
 	plan := q.method.Authorizer
-	ask := func() (*authorizer.Answer, error) {
+	ask := func(needed context.Context) (*authorizer.Answer, error) {
 		event, err := plan.Event(&in, identity, string(q.policy.Resource))
 		if err != nil {
 			return nil, err
@@ -150,8 +151,8 @@ func (e *Edge) callLambdaAuthorizer(q *request, r *http.Request, c *policy.Combi
 		asked := time.Now()
 		call := lambda.Call{ARN: plan.Function, Payload: event}
 		function := q.authorizerCallInput(r)
-		function.Tally = e.cfg.Tally
-		said, fault, err := invoke(r.Context(), authorizer.Timeout, function, call)
+		function.Tally = e.cfg.Tally.For(r)
+		said, fault, err := invoke(needed, authorizer.Timeout, function, call)
 		q.authorizerLatency = time.Since(asked)
 		if fault == integration.Aborted {
 			return nil, authorizer.ErrAbandoned
@@ -172,7 +173,7 @@ func (e *Edge) callLambdaAuthorizer(q *request, r *http.Request, c *policy.Combi
 		return answer, err
 	}
 	freshness := q.authorizerCacheFreshness()
-	answer, err := e.authorizers.Of(plan, identity, freshness, ask)
+	answer, err := e.authorizers.Of(r.Context(), plan, identity, freshness, ask)
 	// The resource policy can allow a request about which the authorizer's policy is silent.
 	allows := func() bool {
 		if err != nil {
@@ -185,11 +186,12 @@ func (e *Edge) callLambdaAuthorizer(q *request, r *http.Request, c *policy.Combi
 	}
 	if e.cfg.Journal.ChecksCaches() && !q.calledAuthorizer && allows() && e.bypassesForCheck(q, requestclass.DoubtAuthorizerCache) {
 		freshness.Renew = true
-		answer, err = e.authorizers.Of(plan, identity, freshness, ask)
+		answer, err = e.authorizers.Of(r.Context(), plan, identity, freshness, ask)
 		q.authorizerFailedCheck = !allows()
 	}
 	switch {
 	case r.Context().Err() != nil:
+		q.leftAuthorizer = true
 		panic(http.ErrAbortHandler)
 	case errors.Is(err, authorizer.ErrUnauthorized):
 		return unauthorized

@@ -92,8 +92,7 @@ func (x *executionLog) writeAll() {
 	stage := q.stage.APIID + "/" + q.stage.Name
 	x.infof("Extended Request Id: %s", q.extendedID)
 	x.logAuthorizer()
-	leftAuthorizer := q.hasClientLeft() && q.calledAuthorizer && q.authorization == nil
-	if !leftAuthorizer && (q.refused == allowed || q.refused >= noAPIKey) {
+	if !q.leftAuthorizer && (q.refused == allowed || q.refused >= noAPIKey) {
 		key := stagelog.Hide(q.apiKey)
 		x.infof("Verifying Usage Plan for request: %s. API Key: %s API Stage: %s", q.requestID, key, stage)
 		method := q.httpRequest.Method + " " + q.method.ResourcePath
@@ -117,7 +116,7 @@ func (x *executionLog) writeAll() {
 		}
 	}
 	switch {
-	case leftAuthorizer:
+	case q.leftAuthorizer:
 		x.logDeparture("before the authorizer had responded")
 	case q.outgoing.Integration != nil:
 		x.logIntegrationCall()

@@ -186,7 +186,7 @@ func (e *Edge) buildIntegrationCall(q *request, r *http.Request) verdict {
 			Time:       q.time,
 			Trace:      q.outgoing.Trace,
 			Outages:    q.snapshot.Outages(),
-			Tally:      e.cfg.Tally,
+			Tally:      e.cfg.Tally.For(r),
 		}
 	}
 	if q.method.Integration.Service != nil {

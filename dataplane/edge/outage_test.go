@@ -217,3 +217,21 @@ func TestLogOfAClientThatLeavesADelayedResponse(t *testing.T) {
 		}
 	})
 }
+
+func TestHealthCheckLeavesAFunctionsFirstRequests(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"statusCode":200}`)
+	}))
+	defer server.Close()
+	w := functional(newWorld(), server.URL)
+	w.outages = []*outagev1.Outage{{Function: "pets", Status: 503, First: 1}}
+	e := start(t, w, func(cfg *Config) { cfg.Tally = outage.NewTally("", func() outage.List { return w.outages }) })
+	statusOf := func(agent string) int {
+		r := httptest.NewRequestWithContext(t.Context(), "GET", "https://"+privateHost+"/prod/fn/1", nil)
+		r.Header.Set("User-Agent", agent)
+		return serveFrom(e.Edge, viaA, r).Code
+	}
+	if check, user := statusOf("Amazon-Route53-Health-Check-Service"), statusOf("curl"); check != 200 || user != 503 {
+		t.Errorf("the health check got %d, and the user %d", check, user)
+	}
+}

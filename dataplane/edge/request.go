@@ -74,6 +74,8 @@ type request struct {
 	authorizerLatency time.Duration
 	// calledAuthorizer is true if the authorizer's function ran for this request.
 	calledAuthorizer bool
+	// leftAuthorizer is true if the client has left before the authorizer's answer, whichever request has asked for that answer.
+	leftAuthorizer bool
 	// authorizerFailedCheck is true if a cached result allowed the request, but a check called the authorizer, which did not.
 	authorizerFailedCheck bool
 	// client identifies the caller of a method that requires an API key, and apiKey is the key's value.

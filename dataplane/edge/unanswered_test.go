@@ -212,6 +212,12 @@ func TestRunningAuthorizerCallsServeTheRetries(t *testing.T) {
 	if calls.Load() != users {
 		t.Errorf("%d users caused %d calls", users, calls.Load())
 	}
+	// These clients leave too, but have no calls of their own.
+	callAll(ctx, statusNoResponse)()
+	logged := e.ReadLogs(&edgev1.LogQuery{ApiId: privateAPI, Stage: "prod"}).String()
+	if got := strings.Count(logged, "before the authorizer had responded"); got != 2*users {
+		t.Errorf("the log has %d departures during the authorizer, want %d", got, 2*users)
+	}
 }
 
 func TestClientLeavesAnOutage(t *testing.T) {

@@ -184,13 +184,10 @@ func (l List) Draw(tally *Tally) Effect {
 // DrawFor is like Draw, for a request that may come from one of Postern's own clients. Those clients leave the first N
 // requests to the user's client.
 func (l List) DrawFor(r *http.Request, tally *Tally) Effect {
-	switch {
-	case requestfeed.IsUncounted(r):
-		return l.Draw(nil)
-	case strings.HasPrefix(r.UserAgent(), requestfeed.LoadAgent):
-		return l.WithoutFirst().Draw(tally)
+	if strings.HasPrefix(r.UserAgent(), requestfeed.LoadAgent) {
+		l = l.WithoutFirst()
 	}
-	return l.Draw(tally)
+	return l.Draw(tally.For(r))
 }
 
 // Wait waits for the delay or, if the request is dropped, until ctx ends. It reports whether the request goes on.

@@ -8,12 +8,14 @@ import (
 	"io/fs"
 	"math"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/posternhq/postern/internal/requestfeed"
 	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
 )
 
@@ -104,6 +106,14 @@ func NewTally(dataDir string, inForce func() List) *Tally {
 	t := &Tally{inForce: inForce, started: time.Now(), counts: map[string]*Count{}}
 	if dataDir != "" {
 		t.dir = filepath.Join(dataDir, "first-requests")
+	}
+	return t
+}
+
+// For returns the Tally that counts a request and its calls, which is nil for requests such as health checks.
+func (t *Tally) For(r *http.Request) *Tally {
+	if requestfeed.IsUncounted(r) {
+		return nil
 	}
 	return t
 }

@@ -94,7 +94,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		say(w, http.StatusInternalServerError, err.Error())
 		return
 	}
-	switch effect := reach.FunctionOutages(v, s.GetUrl().GetFunctionArn()).Draw(h.cfg.Tally); {
+	switch effect := reach.FunctionOutages(v, s.GetUrl().GetFunctionArn()).DrawFor(r, h.cfg.Tally); {
 	case !effect.WaitDuring(r.Context(), func() outage.List { return reach.Outages(h.cfg.Cluster.StaleView()) }):
 		panic(http.ErrAbortHandler)
 	case effect.Status != 0:
