@@ -43,7 +43,7 @@ func (s *Server) serveHTTP(ctx context.Context, e *entrance, c client) {
 			if s.isRetired(c.socket) && r.Header.Get("Upgrade") == "" {
 				w.Header().Set("Connection", "close")
 			}
-			r, stopWatching := http1.WatchUnreadBody(r, c)
+			r, stopWatching := http1.WatchUnreadBody(r, c.Conn)
 			defer stopWatching()
 			arrived := &request{Request: r, entrance: now, client: c}
 			defer s.recordRequest(arrived)

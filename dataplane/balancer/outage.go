@@ -143,7 +143,7 @@ func (s *Server) sufferOnArrival(w http.ResponseWriter, r *request) bool {
 		return true
 	}
 	outages, _ := c.degradationsOnArrival(r)
-	effect := outages.Draw(s.cfg.Tally)
+	effect := outages.DrawFor(r.Request, s.cfg.Tally)
 	ctx, cancel := context.WithTimeout(r.Context(), effect.Delay+outage.Silence)
 	defer cancel()
 	if !effect.Wait(ctx) {
@@ -167,7 +167,7 @@ func (s *Server) sufferDegradations(w http.ResponseWriter, r *request, outages o
 		return true
 	}
 	_, met := s.current.Load().degradationsOnArrival(r)
-	effect := outages.AfterZones(met).Draw(s.cfg.Tally)
+	effect := outages.AfterZones(met).DrawFor(r.Request, s.cfg.Tally)
 	ctx, cancel := context.WithTimeout(r.Context(), r.balancer.idleTimeout())
 	defer cancel()
 	switch {

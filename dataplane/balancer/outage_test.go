@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"net/netip"
 	"os"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -220,4 +221,33 @@ func TestZoneWithoutHealthyTargetsFails(t *testing.T) {
 	if got := l.get(t.Context()); strings.HasPrefix(got, "200") {
 		t.Errorf("a request in the unhealthy zone got %q, want a failed connection", got)
 	}
+}
+
+// countHits puts an outage on the target, and returns its Count.
+func (l *lab) countHits(o *outagev1.Outage) *outage.Count {
+	l.cfg.Tally = outage.NewTally("", func() outage.List { return outage.List{o} })
+	l.setOutage(o, l.targetSocket())
+	return l.cfg.Tally.Find(o.GetFault(), 0)
+}
+
+func TestHealthCheckLeavesTheFirstRequests(t *testing.T) {
+	l := newLab(t, loadbalancer.HTTP, backend(t, "10.0.0.1", 200))
+	l.countHits(&outagev1.Outage{Status: 503, First: 1})
+	c := l.connect()
+	c.wantStatus("to a check", "GET / HTTP/1.1\r\nHost: a\r\nUser-Agent: Amazon-Route53-Health-Check-Service\r\n\r\n", http.StatusOK)
+	c.wantStatus("to a user", plainRequest, http.StatusServiceUnavailable)
+}
+
+func TestPostThatLeavesAnOutageKeepsNoConnection(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux is known to report a close behind unread data")
+	}
+	l := newLab(t, loadbalancer.HTTP, backend(t, "10.0.0.1", 200))
+	l.balancer.Attributes["idle_timeout.timeout_seconds"] = "3600"
+	count := l.countHits(&outagev1.Outage{Share: 1, DelayNanos: int64(time.Hour)})
+	c := l.connect()
+	c.send("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\n1")
+	poll.Until(t, "the request is hit", func() bool { return count.Hits() == 1 })
+	c.Close()
+	poll.Until(t, "the connection is released", func() bool { return l.connections.Load() == 0 })
 }
