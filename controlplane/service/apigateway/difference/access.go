@@ -2,7 +2,6 @@ package difference
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"strings"
 
@@ -71,14 +70,18 @@ func (c collector) add(effect Effect, who, method string) {
 
 // AccessOf lists the callers that gain or lose access, apart from the effects of the resource policy.
 func AccessOf(before, after *statev1.Deployment) []Access {
-	old := methodsOf(before)
-	changed := withOldPaths(old, methodsOf(after))
+	old, changed := methodsOf(before), methodsOf(after)
 	all := collector{}
 	was := byName(before.GetAuthorizers(), (*apigatewayv1.Authorizer).GetName)
 	is := byName(after.GetAuthorizers(), (*apigatewayv1.Authorizer).GetName)
 	otherKeys := before.GetRestApi().GetApiKeySource() != after.GetRestApi().GetApiKeySource()
-	for _, name := range slices.SortedFunc(maps.Keys(union(old, changed)), byPath) {
-		a, b := servedBy(old, name), servedBy(changed, name)
+	for _, pair := range allPairs(old, changed) {
+		a, b := old[pair.old], changed[pair.changed]
+		// Name the method that has come or gone, and not the one that takes its place.
+		name := pair.changed
+		if b == nil || a != nil && changed[pair.old] == nil {
+			name = pair.old
+		}
 		switch {
 		case a == nil:
 			all.add(Gain, withKey(b), name)
@@ -111,7 +114,8 @@ func AccessOf(before, after *statev1.Deployment) []Access {
 	}
 	out := make([]Access, 0, len(all))
 	for key, methods := range all {
-		out = append(out, Access{Effect(key[0]), key[1], methods})
+		slices.SortFunc(methods, byPath)
+		out = append(out, Access{Effect(key[0]), key[1], slices.Compact(methods)})
 	}
 	slices.SortFunc(out, func(a, b Access) int { return cmp.Or(cmp.Compare(a.Effect, b.Effect), cmp.Compare(a.Who, b.Who)) })
 	return out

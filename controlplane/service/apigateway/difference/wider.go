@@ -2,12 +2,9 @@ package difference
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
-	"github.com/posternhq/postern/dataplane/route"
-	"github.com/posternhq/postern/internal/pattern"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -43,19 +40,22 @@ func Widenings(before, after *statev1.Deployment, at Stage) ([]Widening, error) 
 
 // methodWidenings compares the methods that serve the same requests.
 func methodWidenings(before, after *statev1.Deployment) (all []Widening, err error) {
-	pairs, err := methodPairs(before, after)
+	old, changed := methodsOf(before), methodsOf(after)
+	pairs, err := routedPairs(old, changed)
 	if err != nil {
 		return nil, err
 	}
-	old, changed := methodsOf(before), methodsOf(after)
 	was := byName(before.GetAuthorizers(), (*apigatewayv1.Authorizer).GetName)
 	is := byName(after.GetAuthorizers(), (*apigatewayv1.Authorizer).GetName)
 	found := collector{}
 	for _, pair := range pairs {
-		a, b := old[pair[0]], changed[pair[1]]
-		name := pair[1]
-		if pair[0] != pair[1] {
-			name += " (in place of " + pair[0] + ")"
+		a, b := old[pair.old], changed[pair.changed]
+		if a == nil || b == nil {
+			continue
+		}
+		name := pair.changed
+		if pair.old != pair.changed {
+			name += " (in place of " + pair.old + ")"
 		}
 		found.weakening(name, a, b, was[a.GetAuthorizerId()], is[b.GetAuthorizerId()])
 	}
@@ -100,53 +100,6 @@ func (c collector) weakening(name string, a, b *apigatewayv1.Method, was, is *ap
 	if len(required) > 0 && (len(accepted) == 0 || slices.ContainsFunc(accepted, isNew)) {
 		c.add(Gain, "tokens without the scope "+strings.Join(required, " or "), name)
 	}
-}
-
-var (
-	verbs         = []string{"DELETE", "GET", "HEAD", "OPTIONS", "PATCH", "POST", "PUT"}
-	pathParameter = pattern.Lazy(`\{[^/]*\}`)
-)
-
-// methodPairs returns the names of the old and the new method for sample requests to every resource of both versions.
-func methodPairs(before, after *statev1.Deployment) ([][2]string, error) {
-	old, err := routerOf(before)
-	if err != nil {
-		return nil, err
-	}
-	changed, err := routerOf(after)
-	if err != nil {
-		return nil, err
-	}
-	pairs := map[[2]string]bool{}
-	for _, resource := range slices.Concat(before.GetResources(), after.GetResources()) {
-		// No resource has a literal segment with a space. A greedy parameter also needs a sample with several segments.
-		short := pathParameter().ReplaceAllString(resource.GetPath(), "%20")
-		paths := []string{short}
-		if strings.HasSuffix(resource.GetPath(), "+}") {
-			paths = append(paths, short+strings.Repeat("/%20", 8))
-		}
-		for _, path := range paths {
-			for _, verb := range verbs {
-				var params route.Params
-				a, _ := old.Match(path, verb, &params)
-				b, _ := changed.Match(path, verb, &params)
-				if a != "" && b != "" {
-					pairs[[2]string{a, b}] = true
-				}
-			}
-		}
-	}
-	return slices.SortedFunc(maps.Keys(pairs), func(a, b [2]string) int { return slices.Compare(a[:], b[:]) }), nil
-}
-
-// routerOf returns a router whose values are names such as "GET /pets".
-func routerOf(d *statev1.Deployment) (*route.Router[string], error) {
-	var routes []route.Route[string]
-	for name := range methodsOf(d) {
-		verb, path, _ := strings.Cut(name, " ")
-		routes = append(routes, route.Route[string]{Path: path, Method: verb, Value: name})
-	}
-	return route.NewRouter(routes)
 }
 
 // describeWiderPolicy describes how the new resource policy allows more than the old one, or returns an empty string.
