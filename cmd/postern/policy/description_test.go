@@ -32,6 +32,7 @@ func TestSurroundings(t *testing.T) {
 		plan      = `usagePlan: {quota: "${self:custom.quota}"},`
 		private   = "{id: a, endpointConfiguration: {types: [PRIVATE]}, disableExecuteApiEndpoint: true, policy: {Statement: " + statement + "}}"
 	)
+	const secondEvent = "}}, {http: {method: put, path: a, "
 	for name, c := range map[string]struct{ old, changed, access, doubt string }{
 		"the default type": {old: service("", "", ""), changed: service("endpointType: edge,", "", "")},
 		"another public type": {
@@ -75,6 +76,17 @@ func TestSurroundings(t *testing.T) {
 			old:     service("apiKeys: [{free: [a, b]}],", "private: true", ""),
 			changed: service("apiKeys: [{free: [a]}],", "private: true", ""),
 			access:  "lost by callers with the API key b in the plan free, as generated at position 2 [GET /a]",
+		},
+		"a word for true": {old: service("", "private: yes", ""), changed: service("", "private: false", ""), access: "without an API key"},
+		"two definitions of an authorizer": {
+			old:     service("", "authorizer: a"+secondEvent+"authorizer: a", ""),
+			changed: service("", "authorizer: {name: a, resultTtlInSeconds: 0}"+secondEvent+"authorizer: a", ""),
+			doubt:   "conflicting definitions of the authorizer a",
+		},
+		"two ARNs with one name": {
+			old:     service("", "authorizer: 'arn:b-a'"+secondEvent+"authorizer: 'arn:c-a'", ""),
+			changed: service("", "authorizer: 'arn:b-a'"+secondEvent+"authorizer: {arn: 'arn:c-a', name: c}", ""),
+			doubt:   "conflicting definitions of the authorizer a",
 		},
 		"reordered keys": {
 			old:     service("apiKeys: [a, b],", "private: true", ""),

@@ -59,6 +59,7 @@ func describeServerless(root *document.Value) description {
 	for _, authorizer := range r.content.GetAuthorizers() {
 		d.followVariables("the authorizer "+authorizer.GetName(), authorizer.GetAuthorizerUri())
 	}
+	r.noteConflicts(&d.survey)
 	r.readKeys(d.keys, cmp.Or(gateway.Get("apiKeys"), provider.Get("apiKeys")), "")
 	var overrides []string
 	for _, f := range r.overrides() {
@@ -109,8 +110,9 @@ func (r *serverlessReader) overrides() []document.Field {
 
 func (r *serverlessReader) text(v *document.Value) string { return valueOf(r.root, v) }
 
+// isTrue follows the framework, for which any string such as "yes" or "no" is true.
 func (r *serverlessReader) isTrue(v *document.Value) bool {
-	return strings.EqualFold(r.text(v), "true")
+	return !resolved(r.root, v).IsNull() && !slices.Contains([]string{"", "0", "false"}, strings.ToLower(r.text(v)))
 }
 
 // entries returns the entries of a map, or of all maps in a list, which is how a project splits a section among files.
@@ -193,6 +195,25 @@ func (r *serverlessReader) authorize(method *apigatewayv1.Method, v *document.Va
 	method.AuthorizerId = authorizer.Name
 	method.AuthorizationScopes = &awsv1.StringList{Values: textsOf(r.root, v.Get("scopes"))}
 	r.content.Authorizers = append(r.content.Authorizers, authorizer)
+}
+
+// noteConflicts records the authorizers that several events define differently under one name. Some versions of the framework merge
+// those definitions, and other versions take the last.
+func (r *serverlessReader) noteConflicts(s *survey) {
+	definitions := map[string][]string{}
+	for _, authorizer := range r.content.GetAuthorizers() {
+		name := authorizer.GetName()
+		if strings.HasPrefix(name, "arn:") {
+			// The framework takes only the last word of an ARN for the name.
+			name = name[strings.LastIndexAny(name, ":-")+1:]
+		}
+		definitions[name] = append(definitions[name], authorizer.String())
+	}
+	for name, all := range definitions {
+		if all = slices.Compact(all); len(all) > 1 {
+			s.uncompared["the conflicting definitions of the authorizer "+name] = strings.Join(all, "\n")
+		}
+	}
 }
 
 func (r *serverlessReader) readCode() {
