@@ -57,6 +57,10 @@ type virtualClient struct {
 	extraFailures int
 	// hidesFailures is true if the program reports its failures only on standard error.
 	hidesFailures bool
+	// ignoresStatus is true if the program reports every response as a success.
+	ignoresStatus bool
+	// breaksLater is true if all requests fail from two seconds after the fault.
+	breaksLater bool
 }
 
 // loggedRequest is what a client knows about one of its requests.
@@ -89,6 +93,7 @@ type virtualWorld struct {
 	run    virtualRun
 	// refused counts the attempts that the fault has refused, and spoiled the extra failures.
 	refused, spoiled int
+	attempts         int
 	healed           sync.WaitGroup
 }
 
@@ -142,7 +147,7 @@ func (w *virtualWorld) Start(ctx context.Context, cmd *exec.Cmd) (wait func() er
 	}
 	return func() error {
 		fmt.Fprintln(cmd.Stderr, greeting)
-		switch hasFailed := w.send(ctx).hasFailed; {
+		switch hasFailed := w.send(ctx).hasFailed && !w.client.ignoresStatus; {
 		case hasFailed && w.client.hidesFailures:
 			fmt.Fprintln(cmd.Stderr, `{"time":2,"level":"error"}`)
 		case hasFailed:
@@ -159,6 +164,7 @@ func (w *virtualWorld) loop(ctx context.Context, cmd *exec.Cmd) error {
 	fmt.Fprintln(cmd.Stderr, greeting)
 	for sched.Sleep(ctx, w.client.interval) {
 		r := w.send(ctx)
+		r.hasFailed = r.hasFailed && !w.client.ignoresStatus
 		stream := cmd.Stdout
 		if r.hasFailed && w.client.hidesFailures {
 			stream = cmd.Stderr
@@ -186,6 +192,9 @@ func (w *virtualWorld) send(ctx context.Context) loggedRequest {
 		r.hasFailed = true
 		r.hasMetFault = true
 	}
+	if w.client.breaksLater && !w.run.to.IsZero() && time.Since(w.run.to) > 2*time.Second {
+		r.hasFailed = true
+	}
 	if r.hasMetFault || ctx.Err() == nil {
 		w.run.log = append(w.run.log, r)
 	}
@@ -200,6 +209,7 @@ func (w *virtualWorld) isFaulty(at time.Time) bool {
 func (w *virtualWorld) attempt() (took time.Duration, isHit bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.attempts++
 	took = 5*time.Millisecond + time.Duration(w.random.IntN(3000))*time.Microsecond
 	switch kind := w.run.fault.kind; {
 	case !w.isFaulty(time.Now()):
@@ -277,7 +287,7 @@ func runVirtually(t *testing.T, f virtualFault, c virtualClient, gate virtualGat
 		}
 		own.outcome.AtEdges = &usertraffic.Coverage{}
 		if w.injected.Kind == fault.API {
-			own.outcome.AtEdges = &usertraffic.Coverage{Requests: len(w.run.log), Errors: w.refused}
+			own.outcome.AtEdges = &usertraffic.Coverage{Requests: w.attempts, Errors: w.refused}
 		}
 		judged.Traffic = traffic.Coverage(w.recorder.Epoch())
 		judged.Program = &own.outcome

@@ -75,6 +75,8 @@ func checkLimits(t *testing.T) {
 			hidesFailures: r.IntN(2) == 0,
 		}
 		limit := []float64{0, 1, 20}[r.IntN(3)]
+		c.ignoresStatus = c.hidesFailures && f.kind == refusesShare(percent) && r.IntN(2) == 0
+		c.breaksLater = !c.hidesFailures && r.IntN(5) == 0
 		const provider = "{type: postern, errors: own, period: during}"
 		probe := fmt.Sprintf("- {type: probe, name: errors, tolerance: [0, %g], provider: %s}", limit, provider)
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -108,7 +110,7 @@ func checkLimits(t *testing.T) {
 const (
 	correctClient = "meets the fault and the limit"
 	failingClient = "misses the limit"
-	hidingClient  = "misses the limit on standard error"
+	hidingClient  = "misses the limit, and hides that"
 	luckyClient   = "never meets the fault"
 	unclearClient = "may pass or not"
 )
@@ -125,7 +127,7 @@ func classify(run virtualRun, c virtualClient, limit float64) string {
 		return hidingClient
 	case run.truth(errorsFigure) > limit:
 		return failingClient
-	case !hasMet || hasFailed && c.hidesFailures:
+	case !hasMet || hasFailed && c.hidesFailures || c.breaksLater:
 		return unclearClient
 	}
 	return correctClient

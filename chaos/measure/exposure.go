@@ -89,8 +89,7 @@ func (s Summary) MissedSteps() (names []string) {
 // maxMissChance is the highest probability with which a program that shows no effect may have missed a fault.
 const maxMissChance = 0.01
 
-// UncertainSteps names the steps whose faults the user's program may have missed, although they have hits. The hits of a link or
-// of DNS include those of the built-in load, because a packet does not say who has sent it.
+// UncertainSteps names the steps whose faults the user's program may have missed, because their hits may all be the load's.
 func (s Summary) UncertainSteps(isPersistent bool) (names []string) {
 	for _, e := range s.Effects {
 		if hasLoad := len(e.Services) > 1; hasLoad && e.hasProgram() && e.mayHaveHitOnlyLoad(isPersistent) {
@@ -104,7 +103,7 @@ func (e Effect) mayHaveHitOnlyLoad(isPersistent bool) bool {
 	f, _ := fault.Parse(e.Fault)
 	own := e.Services[0]
 	switch {
-	case own.damage.failed > 0, f.Kind != fault.DNS && !f.IsOnClientLink():
+	case own.damage.failed > 0, !f.HitsAnyClient():
 		return false
 	case f.Kind == fault.DNS && isPersistent:
 		// A program that keeps its connections asks for no name, and a busy machine can slow a request down.

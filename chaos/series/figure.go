@@ -70,8 +70,9 @@ type Figure struct {
 	MayFallBeWorse bool `json:"fall_may_be_worse,omitempty"`
 	// IsAtClient is true if the figure comes from the results of the user's program.
 	IsAtClient bool `json:"at_client,omitempty"`
-	// group says whose requests the figure describes, unless it comes from a probe.
-	group string
+	// group and period say which requests the figure describes, unless it comes from a probe.
+	group  string
+	period experiment.Period
 }
 
 // isHigherWorse reports whether the figure has a better direction. A rate rises with retries, but also with speed.
@@ -190,10 +191,15 @@ func readingsOf(probes []verdict.Probe, summary measure.Summary) []Reading {
 	for _, effect := range summary.Effects {
 		for _, service := range effect.Services {
 			isExposed := service.Recovery.State != measure.NotExposed && (!hasMissed || !service.IsAtClient)
-			if isExposed && !service.Recovery.IsBackground && !service.IsIncomplete {
+			switch {
+			case !isExposed, service.IsIncomplete:
+			case !service.Recovery.IsBackground:
 				l.addRecovery(effect, service)
 				l.addPeriod(service, experiment.PeriodDuring, ordinary)
 				l.addPeriod(service, experiment.PeriodAfter, detail)
+			case service.IsAtClient:
+				// The program's worst request may precede the later fault.
+				l.addPeriod(service, experiment.PeriodDuring, ordinary)
 			}
 		}
 	}
@@ -231,8 +237,15 @@ func (l *readingList) addRecovery(effect measure.Effect, service measure.Service
 
 func (l *readingList) addPeriod(service measure.ServiceEffect, period experiment.Period, prominence Prominence) {
 	figure := func(name string, unit Unit, p Prominence, resolution float64) Figure {
-		name = service.Group + " " + name + " " + string(period)
-		return Figure{Name: name, Unit: unit, Prominence: p, Resolution: resolution, IsAtClient: service.IsAtClient, group: service.Group}
+		return Figure{
+			Name:       service.Group + " " + name + " " + string(period),
+			Unit:       unit,
+			Prominence: p,
+			Resolution: resolution,
+			IsAtClient: service.IsAtClient,
+			group:      service.Group,
+			period:     period,
+		}
 	}
 	latency := func(name string, p Prominence, resolution float64) Figure {
 		f := figure(name, Milliseconds, p, resolution)
@@ -270,31 +283,31 @@ func (l *readingList) addPeriod(service measure.ServiceEffect, period experiment
 
 // figuresOf returns the names and units of the figures that the runs of an experiment can have.
 func figuresOf(e *experiment.Experiment) (figures []Figure) {
-	add := func(unit Unit, names ...string) {
+	add := func(group string, unit Unit, names ...string) {
 		for _, name := range names {
-			figures = append(figures, Figure{Name: name, Unit: unit})
+			figures = append(figures, Figure{Name: name, Unit: unit, group: group})
 		}
 	}
 	for _, a := range e.Activities() {
 		switch p := a.Provider.Postern; {
 		case p != nil && p.IsErrorRate():
-			add(Percent, a.Name)
+			add("", Percent, a.Name)
 		case p != nil && p.IsMeasurement():
-			add(Milliseconds, a.Name)
+			add("", Milliseconds, a.Name)
 		case a.MayMeasure():
-			add(Unknown, a.Name)
+			add("", Unknown, a.Name)
 		}
 	}
 	for _, s := range measure.Services {
-		add(Milliseconds, s.Group+" recovery")
-		add(Percent, s.Group+" errors during", s.Group+" errors after")
+		add(s.Group, Milliseconds, s.Group+" recovery")
+		add(s.Group, Percent, s.Group+" errors during", s.Group+" errors after")
 		for _, name := range []string{" p50 during", " p50 after", " max during"} {
 			figures = append(figures, Figure{Name: s.Group + name, Unit: Milliseconds, IsLatency: true, group: s.Group})
 		}
 	}
-	add(Milliseconds, "edges staleness during", "dns staleness during")
-	add(PerSecond, "own rate during", "own rate after")
-	add(Milliseconds, writesStopped, revokedAccess)
+	add("", Milliseconds, "edges staleness during", "dns staleness during")
+	add(calls.Own, PerSecond, "own rate during", "own rate after")
+	add("", Milliseconds, writesStopped, revokedAccess)
 	return figures
 }
 

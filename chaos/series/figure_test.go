@@ -56,20 +56,25 @@ func TestReadingsOfFaults(t *testing.T) {
 		experiment.PeriodDuring: {Requests: 10, ErrorPercent: new(60.0), P50: failed, Max: failed, Staleness: stale},
 		experiment.PeriodAfter:  {Requests: 10, ErrorPercent: new(10.0), P50: &measure.Latency{Time: second}, Max: failed, Rate: new(1.0)},
 	}
+	ownBackground := background
+	ownBackground.IsAtClient = true
+	ownBackground.Periods = map[experiment.Period]measure.Figures{experiment.PeriodDuring: {Requests: 10, ErrorPercent: new(20.0)}}
+	background.Periods = ownBackground.Periods
 	for name, c := range map[string]struct {
 		summary measure.Summary
 		want    string
 	}{
-		"the worst fault":      {faultsWith(quick, slow, quick), "writes recovery=3000"},
-		"a background":         {faultsWith(background, quick), "writes recovery=1000"},
-		"unseen requests":      {faultsWith(incomplete), ""},
-		"too few requests":     {faultsWith(after(measure.RecoveryUnknown, 0)), ""},
-		"another path":         {faultsWith(after(measure.NotExposed, 0)), ""},
-		"a lasting fault":      {lasting, "writes recovery=3000"},
-		"no recovery":          {faultsWith(after(measure.NotRecovered, 2)), "writes recovery>2000"},
-		"one of two is open":   {faultsWith(after(measure.NotRecovered, 2), slow), "writes recovery>3000"},
-		"ended with the fault": {faultsWith(after(measure.Recovered, 10)), "writes recovery>10000"},
-		"outlived the fault":   {faultsWith(after(measure.Recovered, 12)), "writes recovery=12000"},
+		"the worst fault":        {faultsWith(quick, slow, quick), "writes recovery=3000"},
+		"a background":           {faultsWith(background, quick), "writes recovery=1000"},
+		"a program's background": {faultsWith(ownBackground), "writes errors during=20"},
+		"unseen requests":        {faultsWith(incomplete), ""},
+		"too few requests":       {faultsWith(after(measure.RecoveryUnknown, 0)), ""},
+		"another path":           {faultsWith(after(measure.NotExposed, 0)), ""},
+		"a lasting fault":        {lasting, "writes recovery=3000"},
+		"no recovery":            {faultsWith(after(measure.NotRecovered, 2)), "writes recovery>2000"},
+		"one of two is open":     {faultsWith(after(measure.NotRecovered, 2), slow), "writes recovery>3000"},
+		"ended with the fault":   {faultsWith(after(measure.Recovered, 10)), "writes recovery>10000"},
+		"outlived the fault":     {faultsWith(after(measure.Recovered, 12)), "writes recovery=12000"},
 		"periods": {faultsWith(failing), "writes errors during=60, writes p50 during>5000, writes max during>5000, " +
 			"writes staleness during>1000, writes errors after=10, writes p50 after=1000"},
 		"revoked access": {

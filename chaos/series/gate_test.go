@@ -377,3 +377,11 @@ func TestUnclearPeakIsNotHiddenByADip(t *testing.T) {
 		t.Errorf("got %+v, want the difference of the highest readings", got)
 	}
 }
+
+func TestDoubtedRunSaysItsDoubt(t *testing.T) {
+	var outcome verdict.Outcome
+	outcome.Evidence.AddDoubt("failed-requests", "The program complained.")
+	if got := NewRun(outcome, measure.Summary{}).Why; !strings.Contains(got, "The program complained.") {
+		t.Errorf("got %q", got)
+	}
+}

@@ -63,6 +63,9 @@ func NewRun(outcome verdict.Outcome, summary measure.Summary) Run {
 	}
 	if run.Status != evidence.Observed {
 		run.Why = outcome.Sentence
+		if i := slices.IndexFunc(run.doubts, func(d evidence.Doubt) bool { return !d.Accepted }); i >= 0 && run.Status == evidence.Missing {
+			run.Why += " " + run.doubts[i].Text
+		}
 	}
 	return run
 }

@@ -24,6 +24,8 @@ type Threshold struct {
 	// isFloor is true for > and >=, and allowsLimit for <= and >=.
 	isFloor, allowsLimit bool
 	isOwnLatency         bool
+	// group says whose requests the figure describes.
+	group string
 }
 
 // ParseThreshold reads a threshold on one of the figures that an experiment can have.
@@ -40,6 +42,7 @@ func ParseThreshold(text string, e *experiment.Experiment) (Threshold, error) {
 	if i < 0 {
 		return t, fmt.Errorf("the figure %q must be one of: %s", t.Figure, strings.Join(FigureNames(e), ", "))
 	}
+	t.group = figures[i].group
 	t.isOwnLatency = figures[i].IsLatency && figures[i].group == calls.Own
 	var err error
 	if t.limit, err = figures[i].Unit.parse(strings.ReplaceAll(limit, " ", "")); err != nil {
@@ -49,6 +52,19 @@ func ParseThreshold(text string, e *experiment.Experiment) (Threshold, error) {
 		return t, errors.New("no figure is below 0; use <= to allow exactly 0")
 	}
 	return t, nil
+}
+
+// NeedNoLoad reports whether a question's thresholds limit only the user's program, while the built-in load would hide whether that
+// program has met a fault.
+func NeedNoLoad(thresholds []Threshold, e *experiment.Experiment) bool {
+	isOfOthers := func(t Threshold) bool { return t.group != calls.Own }
+	if e.Client == nil || !e.IsQuestion || len(thresholds) == 0 || slices.ContainsFunc(thresholds, isOfOthers) {
+		return false
+	}
+	// Any other fault may depend on the load for its hits.
+	return !slices.ContainsFunc(e.Method, func(a *experiment.Activity) bool {
+		return a.Provider.Postern == nil || !a.Provider.Postern.Fault.HitsAnyClient()
+	})
 }
 
 var limitExamples = map[Unit]string{
@@ -110,6 +126,7 @@ func (t Threshold) judge(readings []Reading, isProgramUntimed bool) verdict.Thre
 	judged.Value = &value
 	// A median can hide that nearly half of the requests have failed.
 	judged.JudgesOwnFailures = r.group == calls.Own && r.Unit != PerSecond && !r.IsLatency
+	judged.IsOnlyDuring = r.period == experiment.PeriodDuring
 	judged.Observed = "it was " + r.Unit.Format(value)
 	if r.isUnfinished {
 		judged.Observed = "it was at least " + r.Unit.Format(value)

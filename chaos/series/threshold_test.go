@@ -141,3 +141,31 @@ func TestOneUnfinishedReadingLeavesAThresholdOpen(t *testing.T) {
 		}
 	}
 }
+
+func TestWhichGatesNeedNoLoad(t *testing.T) {
+	const own = "own errors during < 1%"
+	for _, c := range []struct {
+		fault, threshold string
+		want             bool
+	}{
+		{"dns all servfail", own, true},
+		{"links clients edges loss 1%", "own p50 during < 1s", true},
+		{"dns all servfail", "dns errors during < 1%", false},
+		{"disk n1 full", own, false},
+	} {
+		text := "title: t\nmethod: [{type: action, name: a, provider: {type: postern, fault: " + c.fault + "}}]"
+		e, _ := experiment.Parse([]byte(text))
+		threshold, err := ParseThreshold(c.threshold, e)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, e.Client = range []*experiment.Client{nil, {}} {
+			for _, e.IsQuestion = range []bool{false, true} {
+				want := c.want && e.Client != nil && e.IsQuestion
+				if got := NeedNoLoad([]Threshold{threshold}, e); got != want || NeedNoLoad(nil, e) {
+					t.Errorf("%+v with the client %v: got %t", c, e.Client, got)
+				}
+			}
+		}
+	}
+}

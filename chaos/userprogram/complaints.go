@@ -10,10 +10,12 @@ import (
 // Complaints holds the last lines of standard error that may describe failed requests for which a program has reported no
 // failure. A field is empty if there is no such line.
 type Complaints struct {
-	// New is a line that the program had not written during its first, healthy requests.
+	// New is a line from after the program's first, healthy requests, other than the greeting of each run.
 	New string
-	// Unusual is a line that differs from those early lines in more than its numbers.
+	// Unusual is a line that differs from the early lines in more than its numbers.
 	Unusual string
+	// Repeats counts the lines like Unusual.
+	Repeats int
 	// InPause is a line that came while the program printed no result for an unusually long time.
 	InPause string
 }
@@ -24,9 +26,14 @@ const maxUsualLines = 10_000
 // complaintFinder tells a program's complaints from its usual standard error, such as the greeting of a JVM. It is safe for
 // concurrent use.
 type complaintFinder struct {
+	// greetsOnce is true for a persistent program, whose repetition of an early line is therefore no greeting.
+	greetsOnce bool
+
 	mu sync.Mutex
 	// usual holds each early line, and its shape.
-	usual      map[string]bool
+	usual map[string]bool
+	// unusual counts the later lines by their shapes.
+	unusual    map[string]int
 	isWatching bool
 	found      Complaints
 }
@@ -45,12 +52,16 @@ func (f *complaintFinder) add(line string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	switch {
-	case line == "" || f.usual[line]:
+	case line == "" || f.usual[line] && !f.greetsOnce:
 	case f.isWatching && f.usual[shapeOf(line)]:
 		f.found.New = line
 	case f.isWatching:
 		f.found.New = line
 		f.found.Unusual = line
+		if len(f.unusual) < maxUsualLines {
+			f.unusual[shapeOf(line)]++
+			f.found.Repeats = f.unusual[shapeOf(line)]
+		}
 	case len(f.usual) < maxUsualLines:
 		f.usual[line] = true
 		f.usual[shapeOf(line)] = true
@@ -62,6 +73,7 @@ func (f *complaintFinder) watch() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.isWatching = true
+	f.unusual = map[string]int{}
 }
 
 func (f *complaintFinder) result() Complaints {

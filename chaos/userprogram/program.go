@@ -58,6 +58,7 @@ type Program struct {
 func Open(ctx context.Context, enter Enter, place Place) (p *Program, err error) {
 	p = &Program{client: place.WithURLInCommand(), marker: "POSTERN_CLIENT_PROGRAM=" + rand.Text()}
 	p.complaints.usual = map[string]bool{}
+	p.complaints.greetsOnce = place.Persistent
 	place.Messages = &p.messages
 	if !place.Persistent {
 		// One run must not inherit the cached answers of another.

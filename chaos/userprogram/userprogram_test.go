@@ -210,11 +210,12 @@ func TestComplaints(t *testing.T) {
 		greeting:                      {},
 		"":                            {},
 		"12:00:02,014 sent request 8": {New: "12:00:02,014 sent request 8"},
-		"connection refused":          {New: "connection refused", Unusual: "connection refused"},
+		"connection refused":          {New: "connection refused", Unusual: "connection refused", Repeats: 1},
 	} {
 		f := &complaintFinder{usual: map[string]bool{}}
 		f.add(greeting)
 		f.add(routine)
+		f.add(routine + "0")
 		f.watch()
 		f.add(line + "\n")
 		if got := f.result(); got != want {
@@ -243,5 +244,17 @@ func TestShapesOfLines(t *testing.T) {
 		if got := shapeOf(pair[0]) == shapeOf(pair[1]); got != want {
 			t.Errorf("%q have the same shape = %t", pair, got)
 		}
+	}
+}
+
+func TestComplaintsOfAPersistentProgram(t *testing.T) {
+	f := &complaintFinder{usual: map[string]bool{}, greetsOnce: true}
+	f.add("request failed")
+	f.watch()
+	for _, line := range []string{"Traceback", "Traceback", "reset 1", "Traceback", "Traceback", "reset 2", "request failed", ""} {
+		f.add(line)
+	}
+	if got, want := f.result(), (Complaints{New: "request failed", Unusual: "reset 2", Repeats: 2}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

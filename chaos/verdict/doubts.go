@@ -57,7 +57,7 @@ func judgedPeriod(j *runner.Journal) usertraffic.Period {
 func addFailureDoubt(result *evidence.Result, j *runner.Journal, seen *usertraffic.Coverage) {
 	if failed := untoleratedErrors(j, seen, judgedPeriod(j)); failed > 0 {
 		result.AddDoubt("failed-requests", "%d of your %s failed, and no probe tolerates that. "+
-			"Add --threshold 'own errors during < 5%%', or a probe such as "+
+			"Add --threshold 'own errors during < 5%%' or 'own recovery < 15s', or a probe such as "+
 			"{type: probe, name: errors, tolerance: [0, 5], provider: {type: postern, errors: own}}.",
 			failed, wording.Counted(seen.Requests, "request"))
 	}
@@ -115,10 +115,15 @@ func judgesAllErrors(probe *runner.Run) bool {
 
 func countsErrors(p *experiment.Postern) bool { return p.Quantile == 0 && !calls.IsEdge(p.Calls) }
 
+// covers reports whether a request that ended at a time belongs to the fault's period "during".
+func (f faultStep) covers(at time.Time) bool {
+	return f.known && !at.Before(time.Time(f.step.Start)) && !at.After(f.period.To.Add(Brief))
+}
+
 // isJudgedDuring reports whether an `errors` probe with the period "during" has judged the requests that ended at a time.
 func isJudgedDuring(probes []*runner.Run, faults []faultStep, at time.Time) bool {
 	for _, f := range faults {
-		if !f.known || at.Before(time.Time(f.step.Start)) || at.After(f.period.To.Add(Brief)) {
+		if !f.covers(at) {
 			continue
 		}
 		for _, probe := range probes {

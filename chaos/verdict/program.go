@@ -101,7 +101,8 @@ func (p *Program) addEvidence(result *evidence.Result, e *experiment.Experiment,
 	if line := p.findComplaint(j, reported); line != "" {
 		text := fmt.Sprintf("Your program wrote %.100q to standard error, where no request is counted. ", line)
 		if e.Client.Persistent {
-			text += "Print failures to standard output, for example with 2>&1. If it has only retried, state each request's whole duration."
+			text += "Print one line for each failure to standard output, for example with 2>&1. " +
+				"If it has only retried, state each request's whole duration."
 		} else {
 			text += "Let it exit with a code other than 0 after a failure. It may also have logged only a retry."
 		}
@@ -114,32 +115,68 @@ func (p *Program) addEvidence(result *evidence.Result, e *experiment.Experiment,
 	if !isGate(e, j, cfg) || len(j.Run) == 0 {
 		return
 	}
-	if hasLimit(e, j, cfg) && !judgesOwnFailures(cfg.Thresholds) {
-		addFailureDoubt(result, j, reported)
+	if p.AtEdges.Requests == 0 && slices.ContainsFunc(faultsOf(j), faultStep.blocksClients) {
+		result.AddDoubt("unseen-requests", "No request of your program reached an API, so the fault may have missed it. "+
+			"Check that it calls {{url}}. Accept this doubt if it calls a load balancer.")
+	}
+	if p.ignoresErrors(reported) {
+		result.AddDoubt("failed-requests", "The edges returned %s, of which your program has reported %d, and it has not retried the rest. "+
+			"Let it check each status, as curl does with -f. It may also have a fallback.",
+			wording.Counted(p.AtEdges.Errors, "error"), reported.Errors)
+	}
+	if hasLimit(e, j, cfg) {
+		addFailureDoubt(result, j, withoutJudgedFailures(*reported, cfg.Thresholds, faultsOf(j)))
 	}
 	addCacheDoubts(result, faultsOf(j), p.AtEdges.Caches, judgedPeriod(j).To)
 }
 
+// callsOtherServers reports whether many of the program's results are not those of requests to an edge.
+func (p *Program) callsOtherServers(reported *usertraffic.Coverage) bool {
+	return 10*p.AtEdges.Requests < 9*reported.Requests
+}
+
+// ignoresErrors reports whether the edges have seen too few requests for the program to have retried its unreported errors.
+func (p *Program) ignoresErrors(reported *usertraffic.Coverage) bool {
+	unreported := p.AtEdges.Errors - reported.Errors
+	retries := p.AtEdges.Requests - reported.Requests
+	// A negative number shows that the edges have not seen every request.
+	return retries >= 0 && retries < unreported && len(p.AtEdges.Gaps) == 0
+}
+
+func countJudgedFailures(j *runner.Journal, reported *usertraffic.Coverage) int {
+	count := reported.MoreFailures
+	for _, at := range reported.Failures {
+		if len(j.Run) > 0 && judgedPeriod(j).Contains(at) {
+			count++
+		}
+	}
+	return count
+}
+
 // findComplaint returns a line of standard error that may stand for a failure which the program has not reported, or "".
 func (p *Program) findComplaint(j *runner.Journal, reported *usertraffic.Coverage) string {
-	// The edges may not have reported the last requests yet.
-	callsOtherServers := 10*p.AtEdges.Requests < 9*reported.Requests
-	mayFailUnseen := callsOtherServers || slices.ContainsFunc(faultsOf(j), faultStep.canActUnseen)
-	hasReported := len(j.Run) > 0 && slices.ContainsFunc(reported.Failures, judgedPeriod(j).Contains)
+	mayFailUnseen := p.callsOtherServers(reported) || slices.ContainsFunc(faultsOf(j), faultStep.canActUnseen)
 	switch c := p.Complaints; {
 	case p.AtEdges.Errors > reported.Errors && c.New != "":
 		return cmp.Or(c.Unusual, c.New)
-	case mayFailUnseen && !hasReported && c.Unusual != "":
+	case mayFailUnseen && c.Repeats > countJudgedFailures(j, reported):
 		return c.Unusual
 	}
 	return p.Complaints.InPause
 }
 
 // canActUnseen reports whether a step can fail a program's request without an error at an edge.
-func (s faultStep) canActUnseen() bool {
-	if s.step.Injection == nil {
+func (f faultStep) canActUnseen() bool {
+	if f.step.Injection == nil {
 		return true
 	}
-	f := s.step.Injection.Fault
-	return f.Kind == fault.Calls || usertraffic.CanActUnseen(history.Line{Value: f.String(), Members: slices.Concat(f.On, f.To)})
+	injected := f.step.Injection.Fault
+	line := history.Line{Value: injected.String(), Members: slices.Concat(injected.On, injected.To)}
+	return injected.Kind == fault.Calls || usertraffic.CanActUnseen(line)
+}
+
+// blocksClients reports whether a step stops edges or DNS servers, or disturbs the way there. Such a fault has hits without a program.
+func (f faultStep) blocksClients() bool {
+	in := f.step.Injection
+	return in != nil && (in.Fault.Kind == fault.Process || in.Fault.Kind == fault.Link) && f.canActUnseen()
 }

@@ -2,8 +2,10 @@ package verdict
 
 import (
 	"slices"
+	"time"
 
 	"github.com/posternhq/postern/chaos/measure"
+	"github.com/posternhq/postern/chaos/usertraffic"
 )
 
 // Threshold is the result of a limit on one of a run's figures. It is a probe that needs no step, so its Run is nil.
@@ -11,6 +13,8 @@ type Threshold struct {
 	Probe
 	// JudgesOwnFailures is true if the figure covers the failed requests of the user's client.
 	JudgesOwnFailures bool
+	// IsOnlyDuring is true if the figure says nothing about the time after the faults.
+	IsOnlyDuring bool
 }
 
 // ThresholdJudge compares the figures of a finished run with their limits.
@@ -34,6 +38,16 @@ func withThresholds(findings []Finding, thresholds []Threshold) []Finding {
 	return findings
 }
 
-func judgesOwnFailures(thresholds []Threshold) bool {
-	return slices.ContainsFunc(thresholds, func(t Threshold) bool { return t.JudgesOwnFailures })
+// withoutJudgedFailures returns the traffic without the failures that thresholds have judged, by the rules for probes.
+func withoutJudgedFailures(seen usertraffic.Coverage, thresholds []Threshold, faults []faultStep) *usertraffic.Coverage {
+	for _, t := range thresholds {
+		if !t.JudgesOwnFailures {
+			continue
+		}
+		seen.MoreFailures = 0
+		seen.Failures = slices.DeleteFunc(slices.Clone(seen.Failures), func(at time.Time) bool {
+			return !t.IsOnlyDuring || slices.ContainsFunc(faults, func(f faultStep) bool { return f.covers(at) })
+		})
+	}
+	return &seen
 }

@@ -21,6 +21,12 @@ func TestThresholds(t *testing.T) {
 		cfg.Program = &Program{AtEdges: cfg.Traffic}
 		return cfg
 	}
+	failingAt := func(at float64, isOnlyDuring bool) Config {
+		cfg := besideAFailure(true)
+		cfg.Thresholds[0].IsOnlyDuring = isOnlyDuring
+		cfg.Traffic.Failures[0] = second(at)
+		return cfg
+	}
 	const question = "extensions: [{name: postern, question: true, client: {command: [curl]}}]"
 	method := steps{timed}
 	bypassing := besideAFailure(true)
@@ -35,6 +41,9 @@ func TestThresholds(t *testing.T) {
 		"a client without an API": {more: question, method: steps{breakAPIs}, cfg: bypassing, code: 2, says: "pass it {{url}}"},
 		"a client of an API":      {more: question, method: steps{breakAPIs}, cfg: besideAFailure(true), says: "was met"},
 		"failures that it judges": {more: question, method: method, cfg: besideAFailure(true), says: "was met"},
+		"a failure in its period": {more: question, method: method, cfg: failingAt(2, true)},
+		"a later failure":         {more: question, method: method, cfg: failingAt(9, true), code: 2, says: "--accept failed-requests"},
+		"a judged later failure":  {more: question, method: method, cfg: failingAt(9, false)},
 		"failures that it misses": {more: question, method: method, cfg: besideAFailure(false), code: 2, says: "--accept failed-requests"},
 	})
 }

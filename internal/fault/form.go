@@ -198,6 +198,10 @@ func (f Fault) IsOnClientLink() bool {
 	return f.Kind == Link && slices.Contains(slices.Concat(f.On, f.To), Clients)
 }
 
+// HitsAnyClient reports whether the fault's hits cannot tell a user's program from the built-in load, because a packet does not say
+// who has sent it.
+func (f Fault) HitsAnyClient() bool { return f.Kind == DNS || f.IsOnClientLink() }
+
 // ActsOnRequests reports whether the fault has its full effect on the first request that meets it. All other
 // faults need time, because the cluster must notice them and react.
 func (f Fault) ActsOnRequests() bool { return f.IsOnClientLink() || f.Kind == Backend || f.Recorded() }
@@ -207,9 +211,9 @@ func (f Fault) WhyNoHits() string {
 	if f.IsTotalOutage() {
 		return "no request or connection of the experiment depended on it; postern vpc why shows the resources on a request's path"
 	}
-	if f.IsPartial() && f.ActsOnRequests() && f.First == 0 {
+	if f.IsPartial() && f.ActsOnRequests() && f.First == 0 && f.form().harm != Harmless {
 		return "it affects only a share, and may have missed all your requests by chance; " +
-			"to get hits, lengthen it, as with --for, send more requests, or raise the percentage"
+			"to get hits, lengthen it, as with --for, send more requests, or raise the percentage. Otherwise, " + f.form().noHits
 	}
 	if f.First > 0 && f.IsOutage() && f.Kind != Calls {
 		return noRequest + "; first N spares the built-in load and health checks"

@@ -33,7 +33,7 @@ func TestPropertiesOfFaults(t *testing.T) {
 		"can miss by chance": {
 			blames("by chance"),
 			[]string{"api all down 5%"},
-			[]string{"api all status 503", "links n1 n2 loss 5%", "calls all throttle 5% first 9"},
+			[]string{"api all status 503", "links n1 n2 loss 5%", "links clients edges duplicate 5%", "calls all throttle 5% first 9"},
 		},
 		"spares the load": {
 			blames("spares the built-in load"),

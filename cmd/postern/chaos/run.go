@@ -298,6 +298,10 @@ func (c *onCluster) runOnProcesses(ctx context.Context, g *cli.Globals, text []b
 		return vpchost.Entrance(g, api)(ctx, place)
 	}
 	cfg.Rate = c.rate(usualRate)
+	if c.Rate == nil && series.NeedNoLoad(c.thresholds, cfg.Experiment) {
+		shown.say("the built-in load stays off, so that all hits are your program's; --rate turns it on")
+		cfg.Rate = 0
+	}
 	cfg.Seed = c.Seed
 	cfg.Judged = c.verdictConfig()
 	cfg.Judged.Cluster = &c.actual
