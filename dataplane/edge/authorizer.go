@@ -127,6 +127,17 @@ func (q *request) authorizerCacheFreshness() authorizer.Freshness {
 	}
 }
 
+// invokeAuthorizer sends an event to the function of the method's authorizer. needed comes from authorizer.Answers.Of.
+func (e *Edge) invokeAuthorizer(needed context.Context, q *request, r *http.Request, event []byte) (lambda.Answer, integration.Fault, error) {
+	call := lambda.Call{ARN: q.method.Authorizer.Function, Payload: event}
+	function := q.authorizerCallInput(r)
+	function.Tally = e.cfg.Tally.For(r)
+	if q.method.Authorizer.IsCached() {
+		return e.cfg.Backends.InvokeForCache(r.Context(), needed, authorizer.Timeout, function, call)
+	}
+	return e.cfg.Backends.Invoke(needed, authorizer.Timeout, function, call)
+}
+
 // callLambdaAuthorizer asks the method's Lambda authorizer which methods the caller may invoke.
 func (e *Edge) callLambdaAuthorizer(q *request, r *http.Request, c *policy.Combination) verdict {
 	begin := time.Now()
@@ -143,16 +154,9 @@ func (e *Edge) callLambdaAuthorizer(q *request, r *http.Request, c *policy.Combi
 		if err != nil {
 			return nil, err
 		}
-		invoke := e.cfg.Backends.Invoke
-		if plan.IsCached() {
-			invoke = e.cfg.Backends.InvokeForCache
-		}
 		q.calledAuthorizer = true
 		asked := time.Now()
-		call := lambda.Call{ARN: plan.Function, Payload: event}
-		function := q.authorizerCallInput(r)
-		function.Tally = e.cfg.Tally.For(r)
-		said, fault, err := invoke(needed, authorizer.Timeout, function, call)
+		said, fault, err := e.invokeAuthorizer(needed, q, r, event)
 		q.authorizerLatency = time.Since(asked)
 		if fault == integration.Aborted {
 			return nil, authorizer.ErrAbandoned

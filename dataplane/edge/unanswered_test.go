@@ -220,6 +220,27 @@ func TestRunningAuthorizerCallsServeTheRetries(t *testing.T) {
 	}
 }
 
+// A retry would otherwise share the lost call, and fail after the outage has ended.
+func TestLostAuthorizerCallEndsWithItsClient(t *testing.T) {
+	for _, delay := range []time.Duration{0, time.Hour} {
+		w := forAnyMethod(guarded(newWorld(), "http://127.0.0.1:1", &apigatewayv1.Authorizer{
+			Type:                         new("TOKEN"),
+			IdentitySource:               new("method.request.header.Authorization"),
+			AuthorizerResultTtlInSeconds: new(int32(300)),
+		}))
+		w.outages = []*outagev1.Outage{{Function: pets, Share: 1, DelayNanos: int64(delay)}}
+		tally := outage.NewTally("", func() outage.List { return w.outages })
+		e := start(t, w, func(cfg *Config) {
+			quiet(cfg)
+			cfg.Tally = tally
+			cfg.OnCall = func(Call) { t.Error("the call has run until its timeout") }
+		})
+		leaver{version: 1, method: "GET"}.abandon(t, e, "pets", http.Header{"Authorization": {"token"}}, func() {
+			poll.Until(t, "the call is hit", func() bool { return tally.Find("", 0).Hits() == 1 })
+		})
+	}
+}
+
 func TestClientLeavesAnOutage(t *testing.T) {
 	for _, delay := range []time.Duration{0, time.Hour} {
 		forEachLeaver(t, func(t *testing.T, c leaver) {

@@ -37,11 +37,17 @@ func (p *Pool) Invoke(client context.Context, timeout time.Duration, f Function,
 	return answer, fault, err
 }
 
-// InvokeForCache is like Invoke, for a result that serves the client's retry. A call that gets a process at once outlives
-// its client, because ending it would save no work. A call that must wait ends with its client, so that a busy function works
-// only for clients that still wait.
-func (p *Pool) InvokeForCache(client context.Context, timeout time.Duration, f Function, call lambda.Call) (lambda.Answer, Fault, error) {
+// InvokeForCache is like Invoke, for a result that serves the client's retry. A call that gets a process at once outlives its
+// client, because ending it would save no work. A call that must wait ends with the context needed, so that a busy function does not
+// work in vain. A call that an outage leaves without a result ends with its client, so that the retry is a call of its own.
+func (p *Pool) InvokeForCache(
+	client, needed context.Context, timeout time.Duration, f Function, call lambda.Call,
+) (lambda.Answer, Fault, error) {
 	began := time.Now()
+	f.drawn = new(f.drawEffect(call.ARN))
+	if f.drawn.Dropped || f.drawn.Delay >= timeout {
+		return p.Invoke(client, timeout, f, call)
+	}
 	call.MustNotWait = true
 	answer, fault, err := p.Invoke(context.WithoutCancel(client), timeout, f, call)
 	if !errors.Is(err, lambda.ErrBusy) {
@@ -49,8 +55,16 @@ func (p *Pool) InvokeForCache(client context.Context, timeout time.Duration, f F
 	}
 	call.MustNotWait = false
 	// The first attempt has met the outages.
-	f.Outages = nil
-	return p.Invoke(client, timeout-time.Since(began), f, call)
+	f.drawn = &outage.Effect{}
+	return p.Invoke(needed, timeout-time.Since(began), f, call)
+}
+
+// drawEffect decides what the outages do to a call, unless that is decided already.
+func (f *Function) drawEffect(arn string) outage.Effect {
+	if f.drawn != nil {
+		return *f.drawn
+	}
+	return f.Outages.OfFunction(arn).Draw(f.Tally)
 }
 
 // functionFailure returns the Fault for an error of reading a function's result.
@@ -71,7 +85,7 @@ func (p *Pool) startInvocation(client, ctx context.Context, f *Function, call la
 	if err != nil {
 		return nil, Misconfigured, err
 	}
-	switch effect := f.Outages.OfFunction(call.ARN).Draw(f.Tally); {
+	switch effect := f.drawEffect(call.ARN); {
 	case !effect.Wait(ctx):
 		fault, _ := failure(client, ctx, ctx.Err())
 		return nil, fault, &OutageError{Fault: effect.Fault}
