@@ -287,6 +287,8 @@ func (h *Host) awaitEvent(gone <-chan struct{}, p *process) *event {
 		h.mu.Unlock()
 		return e
 	}
+	// Any overload is over, so the next load starts in the order of arrival.
+	h.queue = fairshare.Line[*event]{}
 	h.idle = append(h.idle, p)
 	h.mu.Unlock()
 	unused := time.NewTicker(idleTimeout)

@@ -409,7 +409,8 @@ func TestBusyFunction(t *testing.T) {
 
 // Many callers in a row that give up during their turns let newer callers go first. Asynchronous events keep their order.
 func TestOrderAfterAbandonedCalls(t *testing.T) {
-	for oneSucceeds, want := range map[bool][]string{false: {"caller", "old", "new"}, true: {"old", "new", "caller"}} {
+	inOrder := []string{"old", "new", "caller"}
+	for relief, want := range map[string][]string{"none": {"caller", "old", "new"}, "a success": inOrder, "an idle process": inOrder} {
 		synctest.Test(t, func(t *testing.T) {
 			h := New(Config{})
 			// No process starts, so all events wait.
@@ -423,11 +424,17 @@ func TestOrderAfterAbandonedCalls(t *testing.T) {
 				ctx, giveUp := context.WithCancel(t.Context())
 				go func() { _, _ = h.Invoke(ctx, Call{}) }()
 				time.Sleep(time.Second)
-				if e := dequeue(); oneSucceeds && i == 10 {
+				if e := dequeue(); relief == "a success" && i == 10 {
 					e.deliverResult(Result{})
 					synctest.Wait()
 				}
 				giveUp()
+			}
+			synctest.Wait()
+			if relief == "an idle process" {
+				gone := make(chan struct{})
+				close(gone)
+				h.awaitEvent(gone, &process{})
 			}
 			for _, name := range []string{"old", "new", "caller"} {
 				e := newEvent(Call{ARN: name})
@@ -438,7 +445,7 @@ func TestOrderAfterAbandonedCalls(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 			if got := []string{dequeue().ARN, dequeue().ARN, dequeue().ARN}; !slices.Equal(got, want) {
-				t.Errorf("got the events %q, want %q", got, want)
+				t.Errorf("%s: got the events %q, want %q", relief, got, want)
 			}
 		})
 	}
