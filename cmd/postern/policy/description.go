@@ -15,6 +15,8 @@ import (
 
 const fromExport = "deploy both versions, and pass the output of `aws apigateway get-export --parameters extensions=apigateway`"
 
+const openAPIFormat = "OpenAPI"
+
 // description holds the settings besides the policy with which a file decides who can call its API.
 type description struct {
 	survey
@@ -33,8 +35,8 @@ type description struct {
 	content *statev1.Deployment
 	// hasMethods is false if the file says nothing about the API's methods.
 	hasMethods bool
-	// isShared is true if the file adds its methods to an API that has others too.
-	isShared bool
+	// isPartial is true if the API may have methods or authorizers from elsewhere, such as another service or a plugin.
+	isPartial bool
 	// overrides is the canonical text of the CloudFormation resources that add to the API, or replace a part of it.
 	overrides string
 }
@@ -54,7 +56,7 @@ func describeRestAPI(root *document.Value) description {
 func describeDefinition(root *document.Value) description {
 	d := description{
 		survey:     surveyOf(root, definitionSettings),
-		format:     "OpenAPI",
+		format:     openAPIFormat,
 		remedy:     "bundle each definition into one file, or " + fromExport,
 		hasMethods: root.Get("paths") != nil,
 	}
@@ -69,6 +71,10 @@ func describeDefinition(root *document.Value) description {
 		api := definition.API(openapi.Options{OnlyAccess: true, NoDocumentation: true})
 		d.content = api.Content
 		d.endpoints = api.Content.GetRestApi().GetEndpointConfiguration().GetVpcEndpointIds()
+		for method, requirements := range api.UnknownSecurity {
+			d.uncompared["the security of "+method] = strings.Join(requirements, ",")
+			d.isPartial = true
+		}
 		if len(api.Errors) == 0 {
 			return d
 		}
@@ -107,13 +113,14 @@ func (d description) statedAlsoBy(other description) *statev1.Deployment {
 
 // showsAllMethods reports whether the description has the authorization of each of the API's methods.
 func (d description) showsAllMethods() bool {
-	return d.hasMethods && !d.isShared && d.unread == "" && d.overrides == ""
+	return d.hasMethods && !d.isPartial && d.unread == "" && d.overrides == ""
 }
 
 // namesEndpoints reports whether the file states endpoints by their IDs, so that a file of another format can be compared with it.
 func (d description) namesEndpoints() bool {
 	isComputed := func(id string) bool { return !strings.HasPrefix(id, "vpce-") }
-	return len(d.endpoints) > 0 && !slices.ContainsFunc(d.endpoints, isComputed)
+	// Only a definition in OpenAPI can leave the associations to the tool that deploys it.
+	return (len(d.endpoints) > 0 || d.format != openAPIFormat) && !slices.ContainsFunc(d.endpoints, isComputed)
 }
 
 // callersByEndpoint maps each associated endpoint to words for the callers who depend on the association.

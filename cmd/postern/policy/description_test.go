@@ -32,6 +32,7 @@ func TestSurroundings(t *testing.T) {
 		plan      = `usagePlan: {quota: "${self:custom.quota}"},`
 		private   = "{id: a, endpointConfiguration: {types: [PRIVATE]}, disableExecuteApiEndpoint: true, policy: {Statement: " + statement + "}}"
 	)
+	const twins = "{a: {handler: bootstrap, package: {artifact: a}}, b: {handler: bootstrap, package: {artifact: b}}, f:"
 	const secondEvent = "}}, {http: {method: put, path: a, "
 	for name, c := range map[string]struct{ old, changed, access, doubt string }{
 		"the default type": {old: service("", "", ""), changed: service("endpointType: edge,", "", "")},
@@ -88,6 +89,33 @@ func TestSurroundings(t *testing.T) {
 			changed: service("", "authorizer: 'arn:b-a'"+secondEvent+"authorizer: {arn: 'arn:c-a', name: c}", ""),
 			doubt:   "conflicting definitions of the authorizer a",
 		},
+		"two authorizers with one handler": {
+			old:     strings.Replace(service("", "authorizer: a", ""), "{f:", twins, 1),
+			changed: strings.Replace(service("", "authorizer: b", ""), "{f:", twins, 1),
+			access:  "gained by callers whom the authorizer b admits",
+		},
+		"an overridden authorizer": {
+			old:     service("", "authorizer: f", ""),
+			changed: service("", "authorizer: f", "resources: {extensions: {FLambdaFunction: {Properties: {Handler: a}}}}"),
+			access:  "has changed",
+		},
+		"an undefined scheme": {old: definition("security: [{a: []}]", ""), changed: definition("", ""), doubt: "the security of GET /a"},
+		"a placeholder for a type": {
+			old: definition("x-amazon-apigateway-auth: a", ""), changed: definition("x-amazon-apigateway-auth: b", ""), doubt: "the security of",
+		},
+		"authorizers in two formats": {old: guarded("a"), changed: service("", "authorizer: a", ""), doubt: "different formats"},
+		"endpoints in two formats": {
+			old:     strings.Replace(private, "[PRIVATE]", "[PRIVATE], vpcEndpointIds: [vpce-1]", 1),
+			changed: service("endpointType: private,", "", ""),
+			access:  "lost by callers of the host name",
+		},
+		"swapped branches": {
+			old: guarded("a, providerARNs: !If [a, b, c]"), changed: guarded("a, providerARNs: !If [a, c, b]"), doubt: "providerARNs",
+		},
+		"a set of addresses": {
+			old: service("", "", ""), changed: service("", "", "resources: {Resources: {A: {Type: AWS::WAFv2::IPSet}}}"), doubt: "under resources",
+		},
+		"a secret fallback": {old: service("", "", ""), changed: service(`apiKeys: ["${env:K, 'secret'}"],`, "", ""), doubt: "on ${env:K}, which"},
 		"reordered keys": {
 			old:     service("apiKeys: [a, b],", "private: true", ""),
 			changed: service("apiKeys: [b, a],", "private: true", ""),
@@ -212,6 +240,24 @@ func TestSurroundings(t *testing.T) {
 			if !strings.Contains(pair[0], pair[1]) || pair[1] == "" && pair[0] != "" {
 				t.Errorf("%s: got %q, want %q", name, pair[0], pair[1])
 			}
+		}
+	}
+}
+
+func TestAuthorizationsAreAssumedOnlyIfAllAreShown(t *testing.T) {
+	const service = "service: a\nprovider: {resourcePolicy: [" + statement + "]}\nfunctions: {f: {events: [http: GET a]}}\n"
+	const definition = "openapi: 3.0.1\npaths: {/a: {get: {}}}\nx-amazon-apigateway-policy: {Statement: " + statement + "}\n"
+	const secured = definition + "security: [a: []]\n"
+	for text, want := range map[string]int{
+		service:                  1,
+		service + "plugins: [a]": 0,
+		definition:               1,
+		secured:                  0,
+		secured + "components: {securitySchemes: {a: {type: apiKey, name: A, x-amazon-apigateway-authtype: custom}}}": 0,
+	} {
+		file := must(parsePolicy("file", []byte(text), policy.Parse))
+		if got := compareSurroundings(file, file, false); len(got.authorizations) != want || len(got.doubts) > 0 {
+			t.Errorf("got %+v for\n%s", got, text)
 		}
 	}
 }

@@ -18,6 +18,8 @@ type diffAnswer struct {
 	diff.Result
 	// Access lists the changes of access that the rest of the files cause.
 	Access []difference.Access `json:"access,omitempty"`
+	// Doubts has a sentence for each part of the files that may change access in an unknown way.
+	Doubts []string `json:"doubts,omitempty"`
 	// Compared says in one line what was compared. It is empty unless the verdict is equal.
 	Compared string `json:"compared,omitempty"`
 
@@ -25,7 +27,7 @@ type diffAnswer struct {
 }
 
 func newDiffAnswer(policies diff.Result, subject string, rest surroundings) diffAnswer {
-	a := diffAnswer{Result: policies, Access: rest.access, policies: policies}
+	a := diffAnswer{Result: policies, Access: rest.access, Doubts: rest.doubts, policies: policies}
 	switch {
 	case len(rest.access) > 0:
 		a.Verdict = diff.Different
@@ -37,6 +39,9 @@ func newDiffAnswer(policies diff.Result, subject string, rest surroundings) diff
 		a.Compared = "Only the policies were compared, as " + subject + "."
 		if len(rest.compared) > 0 {
 			a.Compared += " The files also agree on " + strings.Join(rest.compared, " and ") + "."
+		}
+		if len(rest.authorizations) > 0 {
+			a.Compared += " If a template adds another authorization, as SAM's DefaultAuthorizer does, name it with --authorization."
 		}
 	}
 	return a
@@ -55,6 +60,9 @@ func (a diffAnswer) print(g *cli.Globals) {
 			cli.Fprintf(g.Stdout, "  %s: %s\n", change, wording.ShortList(change.Methods))
 		}
 		cli.Fprintf(g.Stdout, "\nthe policies alone: %s", cli.Lines(a.policies.String()))
+	}
+	if a.Verdict == diff.Different && len(a.Doubts) > 0 {
+		cli.Fprintf(g.Stdout, "\n%s", cli.Lines(strings.Join(a.Doubts, "\n")+"\n"))
 	}
 	if a.Verdict == diff.Equal {
 		cli.Fprintln(g.Stderr, a.Compared)

@@ -54,7 +54,7 @@ func describeServerless(root *document.Value) description {
 		keys:         map[string]string{},
 		content:      r.content,
 		hasMethods:   root.Get("functions") != nil || root.Get("service") != nil,
-		isShared:     gateway.Get("restApiId") != nil,
+		isPartial:    gateway.Get("restApiId") != nil || root.Get("plugins") != nil,
 	}
 	for _, authorizer := range r.content.GetAuthorizers() {
 		d.followVariables("the authorizer "+authorizer.GetName(), authorizer.GetAuthorizerUri())
@@ -64,7 +64,8 @@ func describeServerless(root *document.Value) description {
 	var overrides []string
 	for _, f := range r.overrides() {
 		d.requireValues(f.Key, f.Value)
-		overrides = append(overrides, f.Key+":"+expanded(root, f.Value.Canonical()))
+		text := expanded(root, f.Value.Canonical())
+		overrides = append(overrides, f.Key+":"+text+r.code[generatedFunctionIn(text)])
 	}
 	slices.Sort(overrides)
 	d.overrides = strings.Join(overrides, ",")
@@ -100,10 +101,10 @@ func (r *serverlessReader) overrides() []document.Field {
 			return !strings.Contains(f.Key, "ApiGateway")
 		case "AWS::ApiGateway::GatewayResponse", "AWS::ApiGateway::Model", "AWS::ApiGateway::RequestValidator":
 			return true
-		case "AWS::EC2::VPCEndpoint", "AWS::WAFv2::WebACL", "AWS::WAFv2::WebACLAssociation":
+		case "AWS::EC2::VPCEndpoint", "AWS::ApiGatewayV2::ApiMapping":
 			return false
 		default:
-			return !strings.HasPrefix(kind, "AWS::ApiGateway::")
+			return !strings.HasPrefix(kind, "AWS::ApiGateway::") && !strings.HasPrefix(kind, "AWS::WAF")
 		}
 	})
 }
@@ -136,7 +137,7 @@ func (r *serverlessReader) readKeys(keys map[string]string, list *document.Value
 		case value != "":
 			// The value is a secret, so it is never printed.
 			keys[value+inPlan] = holders
-		case name != "":
+		case name != "" || key.Get("description") != nil:
 			// The framework numbers the keys' resources, so a key that moves is replaced.
 			holders += fmt.Sprintf(", as generated at position %d", i+1)
 			keys[holders] = holders
@@ -218,11 +219,16 @@ func (r *serverlessReader) noteConflicts(s *survey) {
 
 func (r *serverlessReader) readCode() {
 	r.code = map[string]string{}
+	extensions := map[string]string{}
+	for _, f := range r.resources() {
+		extensions[generatedFunctionIn(f.Key)] = f.Value.Canonical()
+	}
 	for _, f := range r.entries(r.root.Get("functions")) {
-		for _, key := range []string{"handler", "image", "environment"} {
+		for _, key := range []string{"handler", "image", "package", "module", "layers", "role", "environment"} {
 			r.code[f.Key] += expanded(r.root, resolved(r.root, resolved(r.root, f.Value).Get(key)).Canonical())
 		}
 		logicalID := strings.NewReplacer("-", "Dash", "_", "Underscore").Replace(f.Key) + "LambdaFunction"
+		r.code[f.Key] += extensions[generatedFunctionIn(logicalID)]
 		r.code[generatedFunctionIn(logicalID)] = r.code[f.Key]
 	}
 }

@@ -34,10 +34,12 @@ const (
 	isOnlyReferredTo
 )
 
+var ipAddressType = setting{names: "ipAddressType", usual: "ipv4"}
+
 var restAPISettings = []setting{
 	{names: "policy", role: isPolicy},
 	{names: "disableExecuteApiEndpoint", role: isCompared},
-	{names: "endpointConfiguration", members: []setting{{names: "types vpcEndpointIds", role: isCompared}}},
+	{names: "endpointConfiguration", members: []setting{{names: "types vpcEndpointIds", role: isCompared}, ipAddressType}},
 	// The file has no methods, so it does not show whether any needs a key.
 	{names: "apiKeySource", usual: "HEADER"},
 	{names: "endpointAccessMode", usual: "BASIC"},
@@ -54,7 +56,7 @@ func withExtensions(rows ...setting) []setting {
 
 var endpointSettings = setting{
 	names:   extension + "endpoint-configuration",
-	members: []setting{{names: "types vpcEndpointIds disableExecuteApiEndpoint", role: isCompared}},
+	members: []setting{{names: "types vpcEndpointIds disableExecuteApiEndpoint", role: isCompared}, ipAddressType},
 }
 
 var schemeSettings = []setting{{names: "*", members: withExtensions(
@@ -140,7 +142,7 @@ var serverlessSettings = []setting{
 	{names: "functions", members: []setting{{names: "*", members: []setting{
 		eventSettings,
 		{names: "name description tags", role: describes},
-		// An authorizer's handler, image and environment are compared as a part of the authorizer.
+		// serverlessReader.readCode selects the settings that are compared if the function is an authorizer.
 		{names: "handler image environment runtime* architecture memorySize timeout ephemeralStorageSize layers vpc", role: runsBackend},
 		{names: "role iam* kmsKeyArn awsKmsKeyArn fileSystemConfig reservedConcurrency provisionedConcurrency snapStart", role: runsBackend},
 		{names: "onError destinations maximumEventAge maximumRetryAttempts recursiveLoop durableConfig", role: runsBackend},

@@ -37,7 +37,8 @@ func compareSurroundings(oldFile, newFile policyFile, isKindGiven bool) (s surro
 		s.doubtUnread(old)
 		s.doubtUnread(changed)
 		if old.overrides != changed.overrides {
-			s.doubts = append(s.doubts, "The API's entries under resources differ, and are not compared; "+fromExport+".")
+			s.doubts = append(s.doubts, "The API's entries under resources differ, and are not compared. "+
+				"For those of API Gateway itself, "+fromExport+".")
 		}
 		// What seems to be missing from one file may have moved into its unread part.
 		if old.unread != changed.unread {
@@ -54,6 +55,9 @@ func compareSurroundings(oldFile, newFile policyFile, isKindGiven bool) (s surro
 	}
 	if old.hasMethods && changed.hasMethods {
 		s.compared = append(s.compared, "the methods' authorization")
+		if !isAlike && len(old.content.GetAuthorizers())+len(changed.content.GetAuthorizers()) > 0 {
+			s.doubts = append(s.doubts, "Authorizers are not compared between files of different formats; "+fromExport+".")
+		}
 	}
 	if old.showsAllMethods() && changed.showsAllMethods() {
 		all := slices.Concat(difference.Authorizations(old.content), difference.Authorizations(changed.content))

@@ -93,8 +93,12 @@ func (s *survey) requireValues(place string, v *document.Value) {
 	s.followVariables(place, text)
 	for _, variable := range anyVariable().FindAllString(text, -1) {
 		if variable == text || !commandVariable().MatchString(variable) {
-			s.noteUnread(place, variable)
+			s.noteUnread(place, fallback().ReplaceAllString(variable, "}"))
 		}
+	}
+	if v.Tag == "If" {
+		// The arguments of !If are no set.
+		s.noteUncompared(place, v)
 	}
 	for _, item := range v.Items {
 		s.requireValues(place, item)

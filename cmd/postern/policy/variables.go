@@ -23,6 +23,9 @@ var anyVariable = pattern.Lazy(`\$\{\s*(ssm\.|cf\.|\w+\(|\w+:[^:])[^}"]{0,100}\}
 // referenceStart matches the fixed start of a reference to the same file, and the dollar sign of a variable that continues it.
 var referenceStart = pattern.Lazy(`[{,]\s*(self|param):([\w.-]*)(\$?)`)
 
+// fallback matches the end of a variable from its fallback on, which may be a secret.
+var fallback = pattern.Lazy(`,.*`)
+
 // ownVariable matches a reference to another value in the same file.
 var ownVariable = pattern.Lazy(`\$\{\s*self:([\w.-]+)\s*\}`)
 

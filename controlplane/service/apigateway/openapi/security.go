@@ -106,6 +106,9 @@ func (r *reader) authorize(m *apigatewayv1.Method, op *document.Value) {
 		for f := range r.fields(requirement) {
 			listed = true
 			s := r.schemes[f.Key]
+			if s == nil || !s.apiKey && !s.iam && s.authorizer == nil {
+				r.noteUnknownSecurity(f.Key + f.Value.Canonical())
+			}
 			switch {
 			case s == nil:
 				r.note("%s %s requires the security scheme %s, which is not defined: ignored (line %d)", r.verb, r.path, f.Key, f.At.Line)
@@ -125,6 +128,7 @@ func (r *reader) authorize(m *apigatewayv1.Method, op *document.Value) {
 	}
 	if auth := op.Get(extAuth); !auth.IsNull() && auth.Get("type") == nil {
 		r.note("%s of %s %s has no type: ignored (line %d)", extAuth, r.verb, r.path, auth.Line)
+		r.noteUnknownSecurity(auth.Canonical())
 	}
 	if v := op.Get(extAuth).Get("type"); v != nil {
 		switch kind := strings.ToUpper(r.text(v)); kind {
@@ -141,6 +145,17 @@ func (r *reader) authorize(m *apigatewayv1.Method, op *document.Value) {
 		r.warn("Method '%s' on resource '%s' specified security, but no custom authorizers were created and the "+
 			"extension x-amazon-apigateway-auth was not properly set. This method will be not be secured.", r.verb, r.path)
 	}
+}
+
+func (r *reader) noteUnknownSecurity(text string) {
+	if !r.options.OnlyAccess {
+		return
+	}
+	if r.out.UnknownSecurity == nil {
+		r.out.UnknownSecurity = map[string][]string{}
+	}
+	method := r.verb + " " + r.path
+	r.out.UnknownSecurity[method] = append(r.out.UnknownSecurity[method], text)
 }
 
 // AuthorizationType returns the authorization type of the methods that use an authorizer.
