@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/posternhq/postern/controlplane/faults"
 	"github.com/posternhq/postern/internal/fault"
@@ -58,7 +59,7 @@ func (c *Cluster) FaultHits(ctx context.Context, text string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	active, err := faults.Cluster{Admin: c.admin, CountsHits: true}.List(ctx)
+	active, err := c.listHits(ctx)
 	if err != nil {
 		return 0, fmt.Errorf("list the faults: %w", err)
 	}
@@ -70,6 +71,23 @@ func (c *Cluster) FaultHits(ctx context.Context, text string) (int, error) {
 		return 0, fmt.Errorf("fault %q: its hits are unknown, because it drops whole connections, or a node or an edge has stopped", text)
 	}
 	return int(*active[i].Hits), nil
+}
+
+// reconnectTime limits the wait for edges whose node has just stopped.
+const reconnectTime = 5 * time.Second
+
+// listHits returns the active faults. If an edge has not answered, it asks again once the edges are connected.
+func (c *Cluster) listHits(ctx context.Context) ([]faults.Active, error) {
+	cluster := faults.Cluster{Admin: c.admin, CountsHits: true}
+	active, err := cluster.List(ctx)
+	if !slices.ContainsFunc(active, func(a faults.Active) bool { return a.HitsIncomplete }) {
+		return active, err
+	}
+	waiting, cancel := context.WithTimeout(ctx, reconnectTime)
+	defer cancel()
+	// The second list shows whether the wait has helped.
+	_ = c.Wait(waiting)
+	return cluster.List(ctx)
 }
 
 // ClearFaults ends all faults. Changes and endpoints that a fault has already delayed stay delayed, until AdvanceDNS

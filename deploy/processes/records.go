@@ -81,6 +81,10 @@ func (l *lease) follow(record *adminv1.DnsFault) {
 	case stored.Replaces(l.fault):
 		l.markEnded(supervision.ReplacedBy(stored.String()))
 	case l.record != nil:
+		if !l.renewed && record.GetSetAtUnixNano() != l.record.GetSetAtUnixNano() {
+			// Somebody has added the fault again through a node.
+			l.hits = leaseHits{}
+		}
 		l.record = record
 	}
 }

@@ -187,3 +187,64 @@ func TestFaultWithoutAHolderIsReplacedByItself(t *testing.T) {
 		p.expectLag(0)
 	}
 }
+
+func TestFaultsOfOtherTargetsAreIndependent(t *testing.T) {
+	p := newRecordingParty(t)
+	p.hold("dns ns1 lag 1s")
+	other := p.hold("dns ns2 lag 1s")
+	p.followRecords(t.Context())
+	if listed := p.List(); len(listed) != 2 {
+		t.Errorf("got the list %v", listed)
+	}
+	p.release(other)
+	p.expectLag(time.Second)
+}
+
+func TestEndedHolderLeavesALaterRecord(t *testing.T) {
+	p := newRecordingParty(t)
+	held := p.hold("dns ns1 lag 1s")
+	if _, err := p.clearFaults(t.Context(), supervision.Unwanted{IDs: []string{held.Fault.ID}, IsReset: true}); err != nil {
+		t.Fatal(err)
+	}
+	if err := p.Clear(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if got := p.release(held).EndedBy; got != supervision.Removed || len(p.lags) != 1 {
+		t.Errorf("the fault was %q, and the records are %v", got, p.lags)
+	}
+}
+
+// Only a command that holds a fault wants the hits from before the fault was added again.
+func TestHitsOfAFaultThatIsAddedAgain(t *testing.T) {
+	const text = "api all status 503"
+	f, _ := fault.Parse(text)
+	for isHeld, want := range map[bool]int64{true: 4, false: 2} {
+		l := &lease{id: "1", fault: f, renewed: isHeld, record: &adminv1.DnsFault{}}
+		atEdge := map[string]int64{}
+		for _, setAt := range []int64{1, 2} {
+			record := &adminv1.DnsFault{Outage: text, SetAtUnixNano: setAt}
+			l.follow(record)
+			atEdge[l.counterID()] = 2
+			l.addReport("edge1", FaultEndpoint{Role: fault.Edge}, atEdge)
+			l.follow(record)
+		}
+		l.record = nil
+		if got, _ := l.hits.total(); got != want || l.counterID() != fault.OutageLeaseID("1", 2) {
+			t.Errorf("got %d hits under the ID %s, want %d", got, l.counterID(), want)
+		}
+	}
+}
+
+func TestOnlyACountingProcessMakesHitsIncomplete(t *testing.T) {
+	for text, want := range map[string]bool{"disk n1 full": true, "disk n2 full": false, "api all down 5%": false} {
+		f, _ := fault.Parse(text)
+		l := &lease{fault: f}
+		for pid := range 100 {
+			l.hits.set(memberRun{"other", pid}, hitReport{})
+		}
+		(&Faults{leases: []*lease{l}}).noteSilence("n1", FaultEndpoint{Role: fault.Node})
+		if _, got := l.hits.total(); got != want {
+			t.Errorf("%s: the hits are incomplete = %t", text, got)
+		}
+	}
+}
