@@ -66,14 +66,17 @@ func (s *Series) CheckBaseline(baseline *Series) error {
 // SummarizeAgainst is like Summarize, and adds the differences from a baseline unless that is nil. The baseline then chooses the
 // main figure, so that a gate judges the same figure every time.
 func (s *Series) SummarizeAgainst(baseline *Series, main string, maxWorse *float64) *Summary {
-	if baseline == nil {
-		return s.Summarize(main)
-	}
 	named := main
-	if rows := baseline.Summarize("").Rows; main == "" && len(rows) > 0 {
-		main = rows[0].Name
+	if baseline != nil {
+		if rows := baseline.Summarize("").Rows; main == "" && len(rows) > 0 {
+			main = rows[0].Name
+		}
 	}
 	summary := s.Summarize(main)
+	summary.namedFigure = named
+	if baseline == nil {
+		return summary
+	}
 	summary.baseline = baseline
 	summary.compare(baseline, named, maxWorse)
 	if baseline.Title != s.Title {

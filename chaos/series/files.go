@@ -38,7 +38,11 @@ func (s *Summary) Write(dir string) error {
 	var table bytes.Buffer
 	err := errors.Join(s.writeJSON(dir), csv.NewWriter(&table).WriteAll(s.records()))
 	if len(s.Rows) > 0 {
-		err = errors.Join(err, os.WriteFile(filepath.Join(dir, chartFile), []byte(s.Chart(s.ChartedRows()[0]).String()), 0o600))
+		charted := s.ChartedRows()[0]
+		if s.namedFigure != "" {
+			charted = s.Rows[0]
+		}
+		err = errors.Join(err, os.WriteFile(filepath.Join(dir, chartFile), []byte(s.Chart(charted).String()), 0o600))
 	}
 	return errors.Join(err, os.WriteFile(filepath.Join(dir, csvFile), table.Bytes(), 0o600))
 }

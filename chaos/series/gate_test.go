@@ -385,3 +385,16 @@ func TestDoubtedRunSaysItsDoubt(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestChartFileKeepsTheNamedFigure(t *testing.T) {
+	for named, want := range map[string]string{"": latency.Name, probe.Name: probe.Name} {
+		dir := t.TempDir()
+		worse := runsOf(probe.at(50), latency.at(900)).SummarizeAgainst(runsOf(probe.at(100), latency.at(10)), named, new(25.0))
+		if err := worse.Write(dir); err != nil {
+			t.Fatal(err)
+		}
+		if chart, err := os.ReadFile(filepath.Join(dir, chartFile)); !strings.Contains(string(chart), want) {
+			t.Errorf("with the figure %q, the chart does not show %q: %v", named, want, err)
+		}
+	}
+}

@@ -33,6 +33,8 @@ type Summary struct {
 	baseline *Series
 	// failedFigure names the figure that has failed the series, or is "".
 	failedFigure string
+	// namedFigure is the figure that the user has chosen, or "".
+	namedFigure string
 }
 
 // Row summarizes one figure.
