@@ -222,6 +222,8 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	defer ask(nil)
 	stop := shown.start(ctx, ask)
 	defer stop()
+	cluster.HasProgram = cfg.Experiment.Client != nil
+	cluster.HasRollbacks = len(cfg.Experiment.Rollbacks) > 0
 	s := clusterUnderTest{Lab: cluster, Observer: observer, network: network}
 	edgeRecord := record
 	var atEdges usertraffic.Collector

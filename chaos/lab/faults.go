@@ -187,7 +187,8 @@ func (l *Lab) renewUntilEnd(ctx context.Context, id string, h *activeFault) {
 		h.err = fmt.Errorf("the fault %q disappeared early: either somebody cleared it, or this machine was too busy to renew it", h.injection.Fault)
 	}
 	for _, f := range cleared.Cleared {
-		if f.EndedBy != "" && h.injection.Replacement() == nil {
+		isCleanUp := l.HasRollbacks && f.EndedBy == supervision.Removed
+		if f.EndedBy != "" && !isCleanUp && h.injection.Replacement() == nil {
 			h.err = fmt.Errorf("the fault %q disappeared early: it was %s", f.Fault, f.EndedBy)
 		}
 	}
@@ -207,6 +208,9 @@ func (l *Lab) renewUntilEnd(ctx context.Context, id string, h *activeFault) {
 	}
 	for _, f := range cleared.Cleared {
 		hits += f.Hits
+		if !l.HasProgram {
+			hits += f.Checks
+		}
 	}
 	if f := h.injection.Fault; l.HasLoad && f.IsTotalOutage() && (f.Kind == fault.Zone || f.Kind == fault.Region) {
 		hits = 0

@@ -223,7 +223,7 @@ func (l *lease) markEnded(cause string) {
 
 // describe describes the lease. Faults.mu is held.
 func (l *lease) describe() supervision.Held {
-	h := supervision.Held{ID: l.id, Fault: l.fault, Renewed: l.renewed, EndedBy: l.endedBy}
+	h := supervision.Held{ID: l.id, Fault: l.fault, Renewed: l.renewed, Checks: l.hits.checks(), EndedBy: l.endedBy}
 	h.Hits, h.HitsIncomplete = l.hits.total()
 	if !l.until.IsZero() {
 		h.Left = max(time.Until(l.until), time.Millisecond)

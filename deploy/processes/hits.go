@@ -41,6 +41,15 @@ func (h *leaseHits) total() (hits int64, isIncomplete bool) {
 	return hits, isIncomplete
 }
 
+func (h *leaseHits) checks() (checks int64) {
+	for _, report := range h.reports {
+		for _, id := range h.counterIDs {
+			checks += report.byCounterID[fault.ChecksID(id)]
+		}
+	}
+	return checks
+}
+
 func (h *leaseHits) set(run memberRun, report hitReport) {
 	if h.reports == nil {
 		h.reports = map[memberRun]hitReport{}

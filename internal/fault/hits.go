@@ -82,6 +82,9 @@ func (s *Set) countersOf(faults []Leased) counters {
 	return active
 }
 
+// ChecksID returns the key under which Set.Hits reports outage.Count.Checks for the fault with an ID.
+func ChecksID(id string) string { return id + "/checks" }
+
 // Hits returns how many operations each fault has affected in this process, by the fault's ID. It includes
 // the faults that ended recently, and omits faults without hits.
 func (s *Set) Hits() map[string]int64 {
@@ -92,8 +95,12 @@ func (s *Set) Hits() map[string]int64 {
 		if c.Fault.IsOutage() {
 			c.tallied = cmp.Or(s.tally.Find(c.rule.GetFault(), c.beganAt()), c.tallied)
 		}
-		if n := cmp.Or(c.tallied, &c.Count).Hits(); n > 0 {
+		count := cmp.Or(c.tallied, &c.Count)
+		if n := count.Hits(); n > 0 {
 			hits[c.ID] = n
+		}
+		if n := count.Checks(); n > 0 {
+			hits[ChecksID(c.ID)] = n
 		}
 	}
 	return hits

@@ -115,6 +115,7 @@ func TestWhoseRequestsAreHits(t *testing.T) {
 		wantHits   int64
 		wantStatus int
 	}{
+		"a health check":            {http.Header{"User-Agent": {"ELB-HealthChecker/2.0"}}, 0, 0},
 		"a user":                    {http.Header{}, 1, 503},
 		"the load":                  {http.Header{"User-Agent": {requestfeed.LoadAgent}}, 1, 0},
 		"the load beside a program": {http.Header{"User-Agent": {requestfeed.LoadAgent}, requestfeed.UncountedHeader: {"true"}}, 0, 0},
@@ -123,6 +124,9 @@ func TestWhoseRequestsAreHits(t *testing.T) {
 		got := outages.DrawFor(&http.Request{Header: c.header}, tally)
 		if hits := tally.Find("slow", 0).Hits(); got.Delay != 1 || got.Status != c.wantStatus || hits != c.wantHits {
 			t.Errorf("%s: got %+v with %d hits", name, got, hits)
+		}
+		if checks := tally.Find("slow", 0).Checks() + tally.Find("first", 0).Checks(); checks != 1-c.wantHits {
+			t.Errorf("%s: got %d checks", name, checks)
 		}
 	}
 }

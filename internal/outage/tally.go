@@ -21,7 +21,7 @@ import (
 
 // Count selects the requests that one fault affects, and counts its hits. The zero value is ready for use.
 type Count struct {
-	met, hits atomic.Int64
+	met, hits, checks atomic.Int64
 	// file, if set, has a byte for each request that any process has numbered.
 	file string
 }
@@ -88,12 +88,17 @@ func (c *Count) Hit() { c.hits.Add(1) }
 // Hits returns the number of hits in this process.
 func (c *Count) Hits() int64 { return c.hits.Load() }
 
+// Checks returns the number of health checks and similar requests that the fault has affected. They are no hits.
+func (c *Count) Checks() int64 { return c.checks.Load() }
+
 // Tally holds the Count of each outage that is in force in one edge or node. It is safe for concurrent use. A nil
 // Tally counts nothing, and selects no request for an outage with first N.
 type Tally struct {
 	dir     string
 	inForce func() List
 	started time.Time
+	// checksOf is set in a Tally that only counts the checks of another Tally.
+	checksOf *Tally
 
 	mu     sync.Mutex
 	counts map[string]*Count
@@ -110,10 +115,11 @@ func NewTally(dataDir string, inForce func() List) *Tally {
 	return t
 }
 
-// For returns the Tally that counts a request and its calls, which is nil for requests such as health checks.
+// For returns the Tally with which to draw for a request and its calls. A request such as a health check is no hit, and is never
+// among the first N.
 func (t *Tally) For(r *http.Request) *Tally {
-	if requestfeed.IsUncounted(r) {
-		return nil
+	if t != nil && requestfeed.IsUncounted(r) {
+		return &Tally{checksOf: t}
 	}
 	return t
 }
@@ -193,8 +199,12 @@ func (t *Tally) Find(text string, beganAt int64) *Count {
 
 // meet decides whether an outage affects a request, and counts the hit.
 func (t *Tally) meet(o *outagev1.Outage) bool {
-	if t == nil {
-		return o.GetFirst() == 0 && new(Count).Selects(o)
+	if t == nil || t.checksOf != nil {
+		isSelected := o.GetFirst() == 0 && new(Count).Selects(o)
+		if isSelected && t != nil {
+			t.checksOf.countOf(o).checks.Add(1)
+		}
+		return isSelected
 	}
 	c := t.countOf(o)
 	isSelected := c.Selects(o)

@@ -21,6 +21,8 @@ type Held struct {
 	Renewed bool
 	// Hits is the number of operations that the fault has affected.
 	Hits int64
+	// Checks is as in outage.Count.
+	Checks int64
 	// HitsIncomplete is true if a process that applies the fault has exited since the fault began, or does not respond.
 	HitsIncomplete bool
 	// IsUncounted is true if nothing has counted the hits.
@@ -42,13 +44,14 @@ type heldJSON struct {
 	LeftMS         int64       `json:"left_ms,omitempty"`
 	Renewed        bool        `json:"renewed,omitempty"`
 	Hits           *int64      `json:"hits,omitempty"`
+	Checks         int64       `json:"checks,omitempty"`
 	HitsIncomplete bool        `json:"hits_incomplete,omitempty"`
 	EndedBy        string      `json:"ended_by,omitempty"`
 }
 
 // MarshalJSON implements json.Marshaler.
 func (h Held) MarshalJSON() ([]byte, error) {
-	return json.Marshal(heldJSON{h.ID, h.Fault, h.Left.Milliseconds(), h.Renewed, h.KnownHits(), h.HitsIncomplete, h.EndedBy})
+	return json.Marshal(heldJSON{h.ID, h.Fault, h.Left.Milliseconds(), h.Renewed, h.KnownHits(), h.Checks, h.HitsIncomplete, h.EndedBy})
 }
 
 // KnownHits returns nil in place of a zero that does not prove that the fault has missed.
@@ -68,6 +71,7 @@ func (h *Held) UnmarshalJSON(text []byte) error {
 		Fault:          v.Fault,
 		Left:           time.Duration(v.LeftMS) * time.Millisecond,
 		Renewed:        v.Renewed,
+		Checks:         v.Checks,
 		HitsIncomplete: v.HitsIncomplete,
 		EndedBy:        v.EndedBy,
 	}
