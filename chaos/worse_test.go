@@ -57,7 +57,7 @@ func checkLimits(t *testing.T) {
 	seen := map[string]int{}
 	seeds := uint64(150)
 	if testing.Short() {
-		seeds = 30
+		seeds = 44
 	}
 	for seed := range seeds {
 		r := rand.New(rand.NewPCG(seed, 120))
