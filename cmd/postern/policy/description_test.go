@@ -116,6 +116,11 @@ func TestSurroundings(t *testing.T) {
 			old: service("", "", ""), changed: service("", "", "resources: {Resources: {A: {Type: AWS::WAFv2::IPSet}}}"), doubt: "under resources",
 		},
 		"a secret fallback": {old: service("", "", ""), changed: service(`apiKeys: ["${env:K, 'secret'}"],`, "", ""), doubt: "on ${env:K}, which"},
+		"a plugin's methods": {
+			old:     service("", "", "plugins: [serverless-apigateway-service-proxy]"),
+			changed: service("", "", "plugins: [serverless-apigateway-service-proxy]\ncustom: {apiGatewayServiceProxies: [a]}"),
+			doubt:   "custom.apiGatewayServiceProxies",
+		},
 		"reordered keys": {
 			old:     service("apiKeys: [a, b],", "private: true", ""),
 			changed: service("apiKeys: [b, a],", "private: true", ""),

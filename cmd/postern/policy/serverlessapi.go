@@ -77,8 +77,8 @@ func (r *serverlessReader) settings() []setting {
 	switch {
 	case r.root.Get("provider") == nil:
 		return providerSettings
-	case strings.Contains(resolved(r.root, r.root.Get("plugins")).Canonical(), "domain"):
-		return slices.Concat(domainManagerSettings, serverlessSettings)
+	case gatewayPlugin().MatchString(resolved(r.root, r.root.Get("plugins")).Canonical()):
+		return slices.Concat(gatewayPluginSettings, serverlessSettings)
 	}
 	return serverlessSettings
 }

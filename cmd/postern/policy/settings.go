@@ -1,5 +1,7 @@
 package policy
 
+import "github.com/posternhq/postern/internal/pattern"
+
 // A setting is a row in the table of one kind of file. The first row that names a key applies to that key. If a key has no row,
 // and its value differs between two files, the comparison cannot pass.
 type setting struct {
@@ -164,7 +166,10 @@ var serverlessSettings = []setting{
 	{names: "deprecationNotificationMode disabledDeprecations", role: controlsTool},
 }
 
-// domainManagerSettings precede serverlessSettings in a project with the plugin that creates domain names.
-var domainManagerSettings = []setting{
-	{names: "custom", members: []setting{{names: "customDomain*"}, {names: "*", role: isOnlyReferredTo}}},
+// gatewayPlugin matches the names of the plugins that add domain names or methods from their settings under custom.
+var gatewayPlugin = pattern.Lazy(`domain|service-proxy`)
+
+// gatewayPluginSettings precede serverlessSettings in a project with such a plugin.
+var gatewayPluginSettings = []setting{
+	{names: "custom", members: []setting{{names: "customDomain* apiGatewayServiceProxies"}, {names: "*", role: isOnlyReferredTo}}},
 }

@@ -38,7 +38,7 @@ func compareSurroundings(oldFile, newFile policyFile, isKindGiven bool) (s surro
 		s.doubtUnread(changed)
 		if old.overrides != changed.overrides {
 			s.doubts = append(s.doubts, "The API's entries under resources differ, and are not compared. "+
-				"For those of API Gateway itself, "+fromExport+".")
+				"If only methods or authorizers differ there, "+fromExport+".")
 		}
 		// What seems to be missing from one file may have moved into its unread part.
 		if old.unread != changed.unread {
