@@ -120,8 +120,8 @@ func (p *Program) addEvidence(result *evidence.Result, e *experiment.Experiment,
 			"Check that it calls {{url}}. Accept this doubt if it calls a load balancer.")
 	}
 	if p.ignoresErrors(reported) {
-		result.AddDoubt("failed-requests", "The edges returned %s, of which your program has reported %d, and it has not retried the rest. "+
-			"Let it check each status, as curl does with -f. It may also have a fallback.",
+		result.AddDoubt("failed-requests", "The edges returned %s, of which your program has reported %d. "+
+			"It has not retried the rest. Let it check each status, as curl does with -f. It may also have a fallback.",
 			wording.Counted(p.AtEdges.Errors, "error"), reported.Errors)
 	}
 	if hasLimit(e, j, cfg) {

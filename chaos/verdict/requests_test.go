@@ -190,18 +190,26 @@ func TestClientThatReportsItself(t *testing.T) {
 	const doubt = "--accept failed-requests"
 	checkStories(t, map[string]story{
 		"a warning while a node pauses": {more: client, method: under("process n1 pause"), cfg: warning(9999, fine)},
-		"a warning of a node's client":  {more: client, method: under("process n1 pause"), cfg: warning(0, fine), code: 2, says: doubt},
-		"a warning without an edge":     {more: client, method: under("process edge1 kill"), cfg: warning(9999, fine), code: 2, says: doubt},
-		"a warning under throttling":    {more: client, method: steps{throttle, own}, cfg: warning(9999, fine), code: 2, says: doubt},
-		"a warning after a script":      {more: client, method: steps{deploy, own}, cfg: warning(9999, fine), code: 2, says: doubt},
-		"a warning about a failure":     {more: client, method: under("dns all down"), cfg: warning(9999, failedAt(2))},
-		"more warnings than failures":   {more: client, method: under("dns all down"), cfg: twoWarnings, code: 2, says: doubt},
-		"a retry for each error":        {more: client, method: method, cfg: retrying(2)},
-		"too few retries":               {more: client, method: method, cfg: retrying(1), code: 2, says: doubt},
-		"retries in a gap":              {more: client, method: method, cfg: retrying(1, usertraffic.Gap{})},
-		"no client of a killed edge":    {more: client, method: under("process edge1 kill"), cfg: elsewhere, code: 2, says: "unseen-requests"},
-		"no client of a cut link":       {more: client, method: under("links clients edge1 cut"), cfg: elsewhere, code: 2, says: "unseen-requests"},
-		"a client of a killed node":     {more: client, method: under("process n1 kill"), cfg: elsewhere},
+		"a warning of a node's client": {
+			more: client, method: under("process n1 pause"), cfg: warning(0, fine), code: 2, says: doubt,
+		},
+		"a warning without an edge": {
+			more: client, method: under("process edge1 kill"), cfg: warning(9999, fine), code: 2, says: doubt,
+		},
+		"a warning under throttling":  {more: client, method: steps{throttle, own}, cfg: warning(9999, fine), code: 2, says: doubt},
+		"a warning after a script":    {more: client, method: steps{deploy, own}, cfg: warning(9999, fine), code: 2, says: doubt},
+		"a warning about a failure":   {more: client, method: under("dns all down"), cfg: warning(9999, failedAt(2))},
+		"more warnings than failures": {more: client, method: under("dns all down"), cfg: twoWarnings, code: 2, says: doubt},
+		"a retry for each error":      {more: client, method: method, cfg: retrying(2)},
+		"too few retries":             {more: client, method: method, cfg: retrying(1), code: 2, says: doubt},
+		"retries in a gap":            {more: client, method: method, cfg: retrying(1, usertraffic.Gap{})},
+		"no client of a killed edge": {
+			more: client, method: under("process edge1 kill"), cfg: elsewhere, code: 2, says: "unseen-requests",
+		},
+		"no client of a cut link": {
+			more: client, method: under("links clients edge1 cut"), cfg: elsewhere, code: 2, says: "unseen-requests",
+		},
+		"a client of a killed node": {more: client, method: under("process n1 kill"), cfg: elsewhere},
 		"a pause beside errors": {
 			more: client, method: under("dns all down"), code: 2, says: doubt,
 			cfg: reporting(Program{Complaints: userprogram.Complaints{InPause: "timeout"}, AtEdges: refused.AtEdges}, fine),

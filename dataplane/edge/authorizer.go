@@ -128,7 +128,9 @@ func (q *request) authorizerCacheFreshness() authorizer.Freshness {
 }
 
 // invokeAuthorizer sends an event to the function of the method's authorizer. needed comes from authorizer.Answers.Of.
-func (e *Edge) invokeAuthorizer(needed context.Context, q *request, r *http.Request, event []byte) (lambda.Answer, integration.Fault, error) {
+func (e *Edge) invokeAuthorizer(
+	needed context.Context, q *request, r *http.Request, event []byte,
+) (lambda.Answer, integration.Fault, error) {
 	call := lambda.Call{ARN: q.method.Authorizer.Function, Payload: event}
 	function := q.authorizerCallInput(r)
 	function.Tally = e.cfg.Tally.For(r)

@@ -101,7 +101,9 @@ func TestSurroundings(t *testing.T) {
 		},
 		"an undefined scheme": {old: definition("security: [{a: []}]", ""), changed: definition("", ""), doubt: "the security of GET /a"},
 		"a placeholder for a type": {
-			old: definition("x-amazon-apigateway-auth: a", ""), changed: definition("x-amazon-apigateway-auth: b", ""), doubt: "the security of",
+			old:     definition("x-amazon-apigateway-auth: a", ""),
+			changed: definition("x-amazon-apigateway-auth: b", ""),
+			doubt:   "the security of",
 		},
 		"authorizers in two formats": {old: guarded("a"), changed: service("", "authorizer: a", ""), doubt: "different formats"},
 		"endpoints in two formats": {
@@ -113,9 +115,15 @@ func TestSurroundings(t *testing.T) {
 			old: guarded("a, providerARNs: !If [a, b, c]"), changed: guarded("a, providerARNs: !If [a, c, b]"), doubt: "providerARNs",
 		},
 		"a set of addresses": {
-			old: service("", "", ""), changed: service("", "", "resources: {Resources: {A: {Type: AWS::WAFv2::IPSet}}}"), doubt: "under resources",
+			old:     service("", "", ""),
+			changed: service("", "", "resources: {Resources: {A: {Type: AWS::WAFv2::IPSet}}}"),
+			doubt:   "under resources",
 		},
-		"a secret fallback": {old: service("", "", ""), changed: service(`apiKeys: ["${env:K, 'secret'}"],`, "", ""), doubt: "on ${env:K}, which"},
+		"a secret fallback": {
+			old:     service("", "", ""),
+			changed: service(`apiKeys: ["${env:K, 'secret'}"],`, "", ""),
+			doubt:   "on ${env:K}, which",
+		},
 		"a plugin's methods": {
 			old:     service("", "", "plugins: [serverless-apigateway-service-proxy]"),
 			changed: service("", "", "plugins: [serverless-apigateway-service-proxy]\ncustom: {apiGatewayServiceProxies: [a]}"),
