@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -70,16 +71,24 @@ func TestSilentNodesThatMayLead(t *testing.T) {
 }
 
 func TestInjected403IsNoDenial(t *testing.T) {
-	for errorType, want := range map[string]string{"AccessDeniedException": history.Denied, "": ""} {
+	for _, c := range []struct {
+		status          int
+		errorType, want string
+	}{
+		{200, "", history.Allowed},
+		{403, "AccessDeniedException", history.Denied},
+		{403, "", ""},
+		{500, "InternalServerErrorException", ""},
+	} {
 		var got history.Line
-		recordPolicyResponse(&got, &http.Response{StatusCode: 403, Header: http.Header{"X-Amzn-Errortype": {errorType}}}, nil)
-		if got.Value != want {
-			t.Errorf("the error type %q gives %q, want %q", errorType, got.Value, want)
+		recordPolicyResponse(&got, &http.Response{StatusCode: c.status, Header: http.Header{"X-Amzn-Errortype": {c.errorType}}}, nil)
+		if got.Value != c.want {
+			t.Errorf("%+v gives %q", c, got.Value)
 		}
 	}
 }
 
-func TestCallsToNodesAreNoHitsBesideAProgram(t *testing.T) {
+func TestRequestsAreNoHitsBesideAProgram(t *testing.T) {
 	for _, hasProgram := range []bool{false, true} {
 		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("x-postern-version", "1")
@@ -91,6 +100,11 @@ func TestCallsToNodesAreNoHitsBesideAProgram(t *testing.T) {
 		l := &Load{cfg: Config{Transport: &Sockets{IsBesideProgram: hasProgram}}, userAgent: requestfeed.LoadAgent}
 		if _, err := l.callAPIGateway(t.Context(), Member{API: node.Listener.Addr().String()}, "GET", "/", "", nil, nil); err != nil {
 			t.Error(err)
+		}
+		toEdge := httptest.NewRequest(http.MethodGet, "/", nil)
+		(&Sockets{IsBesideProgram: hasProgram, Record: history.New(nil, time.Now, nil)}).Identify(toEdge)
+		if got := requestfeed.IsUncounted(toEdge); got != hasProgram {
+			t.Errorf("a request to an edge is uncounted = %t, want %t", got, hasProgram)
 		}
 	}
 }

@@ -23,6 +23,8 @@ func TestConclusion(t *testing.T) {
 	}
 	scattered := changed("", 35)
 	scattered.New.Center = 171
+	rounded := changed("W1", 0.03)
+	rounded.Change.Low = 0.02
 	for _, test := range []struct {
 		summaries []*Summary
 		report    Report
@@ -37,6 +39,7 @@ func TestConclusion(t *testing.T) {
 			"new.json takes as long as old.json, within the noise: 102 and 100 ns per decision."},
 		{workloads, Report{Comparisons: []Comparison{changed("W2", 2), changed("W1", 20)}},
 			"These benchmarks are slower than the baseline: W1 (+20.0%)."},
+		{workloads, Report{Comparisons: []Comparison{rounded, {Workload: "W2"}}}, "No benchmark is measurably slower than the baseline."},
 		{files, Report{Comparisons: []Comparison{scattered}},
 			"new.json takes 1.35 times as long as old.json: their medians are 171 and 100 ns per decision, but " + HowChangeIsTaken + "."},
 		{files, Report{Verdict: "within"}, "Passed."},

@@ -152,6 +152,7 @@ func TestWhichGatesNeedNoLoad(t *testing.T) {
 		{"links clients edges loss 1%", "own p50 during < 1s", true},
 		{"dns all servfail", "dns errors during < 1%", false},
 		{"disk n1 full", own, false},
+		{"dns all servfail}}, {type: action, name: b, provider: {type: process, path: deploy", own, false},
 	} {
 		text := "title: t\nmethod: [{type: action, name: a, provider: {type: postern, fault: " + c.fault + "}}]"
 		e, _ := experiment.Parse([]byte(text))

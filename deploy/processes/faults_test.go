@@ -33,6 +33,7 @@ type party struct {
 
 	mu     sync.Mutex
 	silent map[string]bool
+	exited map[string]bool
 	pids   map[string]int
 }
 
@@ -72,7 +73,8 @@ func newParty(t *testing.T, names ...string) *party {
 		Endpoint: func(name string) (FaultEndpoint, bool) {
 			p.mu.Lock()
 			defer p.mu.Unlock()
-			return FaultEndpoint{Client: fault.Client{Address: p.admins[name], Secret: "secret"}, Role: fault.Node, PID: p.pids[name]}, true
+			client := fault.Client{Address: p.admins[name], Secret: "secret"}
+			return FaultEndpoint{Client: client, Role: fault.Node, PID: p.pids[name]}, !p.exited[name]
 		},
 		Impose: func(_ context.Context, f fault.Fault) (func() error, error) {
 			p.mu.Lock()
@@ -163,6 +165,43 @@ func TestHitsOfLostProcesses(t *testing.T) {
 			p.sendFaults(t.Context(), p.hasFaultsFor)
 			return p.List()[0].HitsIncomplete == step.isIncomplete && p.List()[0].Hits >= 1
 		})
+	}
+}
+
+// An exited process takes its last hits with it, but cannot keep a fault.
+func TestHitsOfAnExitedProcess(t *testing.T) {
+	p := newParty(t, "n1", "n2")
+	p.want(t, "disk nodes full")
+	p.mu.Lock()
+	p.exited = map[string]bool{"n1": true}
+	p.mu.Unlock()
+	cleared, err := p.clearFaults(t.Context(), supervision.Unwanted{})
+	if err != nil || !cleared.Cleared[0].HitsIncomplete || !slices.Equal(cleared.Clean, []string{"n2"}) || len(cleared.Silent) > 0 {
+		t.Errorf("got %+v, %v", cleared, err)
+	}
+}
+
+func TestResetFaultLeavesItsMember(t *testing.T) {
+	p := newParty(t, "n1")
+	held := p.want(t, "disk n1 full")
+	_, err := p.clearFaults(t.Context(), supervision.Unwanted{IDs: []string{held.ID}, IsReset: true})
+	if err != nil || p.has("n1") != "" {
+		t.Errorf("n1 has %q after %v", p.has("n1"), err)
+	}
+}
+
+func TestRestartedMemberGetsItsFaults(t *testing.T) {
+	p := newParty(t, "n1", "n2")
+	p.mu.Lock()
+	p.exited = map[string]bool{"n1": true}
+	p.mu.Unlock()
+	p.want(t, "disk n1 full")
+	p.mu.Lock()
+	p.exited = nil
+	p.mu.Unlock()
+	p.sendTo(t.Context(), "n1")
+	if got := p.has("n1"); got != "disk n1 full" {
+		t.Errorf("n1 has %q", got)
 	}
 }
 

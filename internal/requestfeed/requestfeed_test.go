@@ -99,3 +99,21 @@ func TestServeHTTP(t *testing.T) {
 		}
 	}
 }
+
+func TestWhichRequestsAreNoHits(t *testing.T) {
+	for _, c := range []struct {
+		agent, header string
+		want          bool
+	}{
+		{"ELB-HealthChecker/2.0", "", true},
+		{LoadAgent + "1", "true", true},
+		{LoadAgent + "1", "", false},
+		{"curl/8", "true", false},
+	} {
+		r := requestFrom(c.agent)
+		r.Header.Set(UncountedHeader, c.header)
+		if got := IsUncounted(r); got != c.want {
+			t.Errorf("%+v: got %t", c, got)
+		}
+	}
+}

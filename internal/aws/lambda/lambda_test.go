@@ -1,10 +1,13 @@
 package lambda
 
 import (
+	"context"
+	"errors"
 	"io"
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -118,4 +121,23 @@ func TestARNOf(t *testing.T) {
 			t.Errorf("%s: got %q, %v", uri, got, ok)
 		}
 	}
+}
+
+func TestOnlyACallThatMustNotWaitIsRefusedATurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e, _ := ParseEndpoint("orders", "http://x/invocations")
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		done, err := e.Turn(ctx, true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer done()
+		if _, err := e.Turn(ctx, true); !errors.Is(err, ErrBusy) || ctx.Err() != nil {
+			t.Errorf("a call that must not wait got %v, and its context has %v", err, ctx.Err())
+		}
+		if _, err := e.Turn(ctx, false); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("a call that may wait got %v", err)
+		}
+	})
 }

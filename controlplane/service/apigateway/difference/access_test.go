@@ -8,6 +8,7 @@ import (
 
 	"github.com/posternhq/postern/dataplane/route"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
+	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -39,6 +40,7 @@ func TestMethodsBesideAProxy(t *testing.T) {
 		{proxy, "GET /b AWS_IAM", "lost by everyone but callers with a signature [GET /b]"},
 		{"GET /b AWS_IAM", proxy, "gained by anyone [GET /b]"},
 		{"GET /b/{id} AWS_IAM", "GET /b/{name} AWS_IAM", ""},
+		{"GET no-route AWS_IAM", proxy, "lost by callers with a signature [GET no-route]"},
 		{"GET no-route AWS_IAM", "GET no-route NONE", "gained by anyone [GET no-route]"},
 	} {
 		if got := describeAccess(withMethods(proxy, c.old), withMethods(proxy, c.changed)); got != c.want {
@@ -79,6 +81,9 @@ func TestAccessChangesExactlyIfARequestsMethodDoes(t *testing.T) {
 		if got := describeAccess(before, after); err == nil && (got == "") != (old == changed) {
 			t.Errorf("adding the first of %q gives %q", methods, got)
 		}
+		if got := describeAccess(after, before); err == nil && (got == "") != (old == changed) {
+			t.Errorf("removing the first of %q gives %q", methods, got)
+		}
 	}
 }
 
@@ -103,5 +108,22 @@ func TestMeaningsOfAuthorizers(t *testing.T) {
 		if got := describeAccess(before, after); !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%q: got %q, want %q", c.edit, got, c.want)
 		}
+	}
+}
+
+// A file can name an authorizer that another file defines.
+func TestAuthorizerWithoutADefinition(t *testing.T) {
+	with := func(name string, scopes ...string) *statev1.Deployment {
+		d := withMethods("GET /a CUSTOM")
+		d.Resources[0].ResourceMethods["GET"].AuthorizerId = &name
+		d.Resources[0].ResourceMethods["GET"].AuthorizationScopes = &awsv1.StringList{Values: scopes}
+		d.Authorizers = []*apigatewayv1.Authorizer{{Name: new("defined"), AuthorizerCredentials: new("role")}}
+		return d
+	}
+	if describeAccess(with("defined"), with("foreign")) == "" || describeAccess(with("foreign"), with("defined")) == "" {
+		t.Error("an unknown authorizer decides like a known one")
+	}
+	if got := describeAccess(with("foreign", "read"), with("foreign", "write")); got != "" {
+		t.Errorf("a function ignores scopes, but got %q", got)
 	}
 }

@@ -1,0 +1,99 @@
+package lab
+
+import (
+	"context"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/deploy/processes"
+	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/supervision"
+)
+
+// endingSupervisor accepts every fault, and reports the same end for each of them.
+type endingSupervisor struct{ end supervision.Held }
+
+func (s endingSupervisor) Call(_ context.Context, method, _ string, in, out any) error {
+	switch method {
+	case http.MethodPost:
+		out.(*supervision.Added).Fault.ID = in.(supervision.Wanted).Fault.String()
+	case http.MethodDelete:
+		out.(*supervision.Cleared).Cleared = []supervision.Held{s.end}
+	}
+	return nil
+}
+
+// newLab returns a Lab of an endingSupervisor. The Lab sends the hits of each fault to the channel.
+func newLab(end supervision.Held) (*Lab, <-chan string) {
+	hits := make(chan string, 10)
+	recorder := history.New(nil, time.Now, func(line history.Line) {
+		if line.Kind == history.Hits {
+			hits <- line.Value
+		}
+	})
+	client := &processes.Client{Client: supervision.Client{Caller: endingSupervisor{end}}}
+	return &Lab{
+		client:       client,
+		recorder:     recorder,
+		activeFaults: map[string]*activeFault{},
+		corrupted:    map[string]bool{},
+		everStopped:  map[string]bool{},
+	}, hits
+}
+
+func inject(t *testing.T, l *Lab, text string, lasts time.Duration) *activeFault {
+	t.Helper()
+	f, err := fault.Parse(text)
+	if err == nil {
+		_, err = l.InjectFault(t.Context(), f, lasts)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(l.activeFaults[text].stop)
+	return l.activeFaults[text]
+}
+
+func TestHealthChecksAreNoEvidenceAboutAProgram(t *testing.T) {
+	for hasProgram, want := range map[bool]string{true: "1", false: "3"} {
+		l, hits := newLab(supervision.Held{Hits: 1, Checks: 2})
+		l.HasProgram = hasProgram
+		inject(t, l, "api all status 503", time.Nanosecond)
+		if got := <-hits; got != want {
+			t.Errorf("with a program = %t, got %s hits, want %s", hasProgram, got, want)
+		}
+	}
+}
+
+func TestOnlyARollbackMayEndAFault(t *testing.T) {
+	for _, c := range []struct {
+		endedBy             string
+		hasRollbacks, fails bool
+	}{
+		{"", false, false},
+		{supervision.Removed, false, true},
+		{supervision.Removed, true, false},
+		{supervision.ReplacedBy("api all down"), true, true},
+	} {
+		l, _ := newLab(supervision.Held{EndedBy: c.endedBy})
+		l.HasRollbacks = c.hasRollbacks
+		active := inject(t, l, "api all status 503", time.Nanosecond)
+		<-active.done
+		if (active.err != nil) != c.fails {
+			t.Errorf("%+v: got %v", c, active.err)
+		}
+	}
+}
+
+func TestRunReplacesItsOwnFault(t *testing.T) {
+	l, _ := newLab(supervision.Held{EndedBy: supervision.ReplacedBy("api a slow 1s")})
+	other := inject(t, l, "api b status 503", 0)
+	first := inject(t, l, "api a status 503", 0)
+	inject(t, l, "api a slow 1s", 0)
+	<-first.done
+	if first.err != nil || first.injection.Replacement() == nil || other.injection.Replacement() != nil {
+		t.Errorf("got %v, and the replacements %v and %v", first.err, first.injection.Replacement(), other.injection.Replacement())
+	}
+}

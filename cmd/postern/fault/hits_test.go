@@ -1,0 +1,133 @@
+package fault
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/controlplane/faults"
+	"github.com/posternhq/postern/deploy/processes"
+	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/sched"
+	"github.com/posternhq/postern/internal/supervision"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+)
+
+func TestReportOfHits(t *testing.T) {
+	status, _ := fault.Parse("api all status 503")
+	zone, _ := fault.Parse("zone us-west-2a down")
+	for _, c := range []struct {
+		ended      supervision.Held
+		text, json string
+	}{
+		{supervision.Held{ID: "1", Fault: status, Hits: 2}, "503: 2 hits\n", `"hits":2`},
+		{supervision.Held{ID: "1", Fault: status}, "503: no hits: ", `"hits":0`},
+		{supervision.Held{ID: "1", Fault: status, EndedBy: "replaced"}, "it was replaced meanwhile; 0 hits\n", `"ended_by":"replaced"`},
+		{supervision.Held{ID: "1", Fault: status, Hits: 2, HitsIncomplete: true}, "at least 2 hits", `"incomplete":true`},
+		{supervision.Held{ID: "1", Fault: status, IsUncounted: true}, "has not counted", `"hits":null`},
+		{supervision.Held{ID: "1", Fault: zone}, "drops whole connections", `"hits":null`},
+		{supervision.Held{Fault: status}, "unknown, because", `"hits":null`},
+		{supervision.Held{Fault: status, EndedBy: "replaced"}, "its hits are unknown\n", `"hits":null`},
+	} {
+		for output, want := range map[string]string{"text": c.text, "json": c.json} {
+			var got strings.Builder
+			reportHits(&cli.Globals{Output: output, Stderr: &got}, c.ended)
+			if !strings.Contains(got.String(), want) {
+				t.Errorf("%+v: got %q, want %q", c.ended, got.String(), want)
+			}
+		}
+	}
+}
+
+// storedFaults is a cluster without a supervisor.
+type storedFaults struct {
+	adminv1.AdminClient
+	faults []*adminv1.DnsFault
+}
+
+func (s *storedFaults) Status(context.Context, *adminv1.StatusRequest, ...grpc.CallOption) (*adminv1.StatusResponse, error) {
+	return &adminv1.StatusResponse{Dns: &adminv1.DnsStatus{Faults: s.faults}}, nil
+}
+
+func (s *storedFaults) ListDnsFaults(
+	context.Context, *adminv1.ListDnsFaultsRequest, ...grpc.CallOption,
+) (*adminv1.ListDnsFaultsResponse, error) {
+	return &adminv1.ListDnsFaultsResponse{Faults: s.faults}, nil
+}
+
+func (s *storedFaults) ClearDnsFaults(
+	context.Context, *adminv1.ClearDnsFaultsRequest, ...grpc.CallOption,
+) (*adminv1.ClearDnsFaultsResponse, error) {
+	s.faults = nil
+	return &adminv1.ClearDnsFaultsResponse{}, nil
+}
+
+func TestCommandEndsOnlyItsOwnRecord(t *testing.T) {
+	const own, other = "api all down", "api all slow 1s"
+	for _, c := range []struct {
+		atEnd   *adminv1.DnsFault
+		endedBy string
+		hits    int64
+		left    int
+	}{
+		{&adminv1.DnsFault{Id: "a", Outage: own, SetAtUnixNano: 1}, "", 2, 0},
+		{&adminv1.DnsFault{Id: "a", Outage: own, SetAtUnixNano: 2}, supervision.ReplacedBy(own), 0, 1},
+		{&adminv1.DnsFault{Id: "a", Outage: other, SetAtUnixNano: 1}, supervision.ReplacedBy(other), 0, 1},
+		{&adminv1.DnsFault{Id: "b", Outage: other}, supervision.Removed, 0, 1},
+	} {
+		c.atEnd.Hits = new(int64(2))
+		cluster := &storedFaults{faults: []*adminv1.DnsFault{c.atEnd}}
+		r := record{client: cluster, added: faults.Active{ID: "a", Fault: own, SetAt: 1}}
+		last, err := r.during(t.Context(), func(context.Context) error { return nil })
+		if err != nil || last.EndedBy != c.endedBy || last.Hits != c.hits || len(cluster.faults) != c.left {
+			t.Errorf("with %v, got %+v and %v, and %v is left", c.atEnd, last, err, cluster.faults)
+		}
+	}
+}
+
+// renewer is a supervisor that answers each renewal in the same way.
+type renewer struct {
+	endedBy string
+	err     error
+}
+
+func (r renewer) Call(_ context.Context, method, _ string, _, out any) error {
+	if method == http.MethodDelete {
+		return json.Unmarshal([]byte(`{"cleared": [{"id": "1", "hits": 2}]}`), out)
+	}
+	out.(*supervision.Held).EndedBy = r.endedBy
+	return r.err
+}
+
+func TestHolderNoticesTheEndOfItsFault(t *testing.T) {
+	for name, c := range map[string]struct {
+		supervisor renewer
+		lasts      time.Duration
+		isLost     bool
+	}{
+		"renewed":    {renewer{}, time.Minute, false},
+		"replaced":   {renewer{endedBy: "replaced"}, fault.Renew, false},
+		"refused":    {renewer{err: &processes.ControlError{}}, fault.Renew, true},
+		"unanswered": {renewer{err: errors.New("no answer")}, fault.Lease + fault.Renew, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			h := holder{client: &processes.Client{Client: supervision.Client{Caller: c.supervisor}}}
+			began := time.Now()
+			last, err := h.during(t.Context(), func(ctx context.Context) error {
+				sched.Sleep(ctx, time.Minute)
+				return nil
+			})
+			if took := time.Since(began); took != c.lasts || (err != nil) != c.isLost || (last.Hits == 2) == c.isLost {
+				t.Errorf("%s: got %+v and %v after %v", name, last, err, took)
+			}
+		})
+	}
+}
