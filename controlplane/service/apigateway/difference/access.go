@@ -91,7 +91,8 @@ func AccessOf(before, after *statev1.Deployment) []Access {
 			continue
 		}
 		from, to := was[a.GetAuthorizerId()], is[b.GetAuthorizerId()]
-		if a.GetAuthorizationType() == b.GetAuthorizationType() && (a.GetAuthorizerId() == b.GetAuthorizerId() || decideAlike(from, to)) {
+		isSameKind := a.GetAuthorizationType() == b.GetAuthorizationType() || takesTokens(a) && takesTokens(b)
+		if isSameKind && (a.GetAuthorizerId() == b.GetAuthorizerId() || decideAlike(from, to)) {
 			all.authorizer(name, from, to)
 			all.invocation(name, from, to)
 			all.scopes(name, a, b)

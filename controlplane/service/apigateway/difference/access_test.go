@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/posternhq/postern/controlplane/service/apigateway/openapi"
 	"github.com/posternhq/postern/dataplane/route"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
@@ -125,5 +126,25 @@ func TestAuthorizerWithoutADefinition(t *testing.T) {
 	}
 	if got := describeAccess(with("foreign", "read"), with("foreign", "write")); got != "" {
 		t.Errorf("a function ignores scopes, but got %q", got)
+	}
+}
+
+func TestEveryChangeOfAnAuthorizersTypeChangesAccess(t *testing.T) {
+	with := func(kind, name string) *statev1.Deployment {
+		authorizer := &apigatewayv1.Authorizer{Name: &name, Type: &kind}
+		d := withMethods("GET /a " + openapi.AuthorizationType(authorizer))
+		d.Resources[0].ResourceMethods["GET"].AuthorizerId = &name
+		d.Authorizers = []*apigatewayv1.Authorizer{authorizer}
+		return d
+	}
+	kinds := []string{"TOKEN", "REQUEST", "COGNITO_USER_POOLS", "JWT"}
+	for _, from := range kinds {
+		for _, to := range kinds {
+			for _, name := range []string{"login", "renamed"} {
+				if got := describeAccess(with(from, "login"), with(to, name)); (got == "") != (from == to) {
+					t.Errorf("from %s to %s with the name %s: got %q", from, to, name, got)
+				}
+			}
+		}
 	}
 }
