@@ -7,7 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/controlplane/service/apigateway/difference"
 	"github.com/posternhq/postern/controlplane/service/apigateway/openapi"
+	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/internal/file/document"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -28,6 +30,8 @@ type description struct {
 	endpointType string
 	// isTypeHidden is true if a variable stands for the type.
 	isTypeHidden bool
+	// isHostHidden is true if a variable decides whether the default host name is disabled.
+	isHostHidden bool
 	// endpoints lists the VPC endpoints that are associated with the API.
 	endpoints []string
 	// keys maps a string that identifies each API key to words for its holders.
@@ -35,7 +39,7 @@ type description struct {
 	content *statev1.Deployment
 	// hasMethods is false if the file says nothing about the API's methods.
 	hasMethods bool
-	// isPartial is true if the API may have methods or authorizers from elsewhere, such as another service or a plugin.
+	// isPartial is true if the API may have methods or authorizers from elsewhere, such as another service, a plugin or a template.
 	isPartial bool
 	// overrides is the canonical text of the CloudFormation resources that add to the API, or replace a part of it.
 	overrides string
@@ -71,6 +75,7 @@ func describeDefinition(root *document.Value) description {
 		api := definition.API(openapi.Options{OnlyAccess: true, NoDocumentation: true})
 		d.content = api.Content
 		d.endpoints = api.Content.GetRestApi().GetEndpointConfiguration().GetVpcEndpointIds()
+		d.isPartial = slices.Contains(difference.Authorizations(d.content), policy.AuthNone) && isCompletedByTemplate(root)
 		for method, requirements := range api.UnknownSecurity {
 			d.uncompared["the security of "+method] = strings.Join(requirements, ",")
 			d.isPartial = true
@@ -90,6 +95,20 @@ func describeDefinition(root *document.Value) description {
 		d.unread = cmp.Or(d.unread, problem)
 	}
 	return d
+}
+
+// isCompletedByTemplate reports whether a definition cannot be deployed as it is, because it calls functions of CloudFormation or has
+// no integrations. Its template can then add an authorization to its open methods, as SAM's DefaultAuthorizer does.
+func isCompletedByTemplate(root *document.Value) bool {
+	hasIntegration := func(v *document.Value) bool { return v.Get(extension+"integration") != nil }
+	return containsValue(root, (*document.Value).CallsFunction) || !containsValue(root, hasIntegration)
+}
+
+// containsValue reports whether v or a value below it matches.
+func containsValue(v *document.Value, matches func(*document.Value) bool) bool {
+	return matches(v) ||
+		slices.ContainsFunc(v.Items, func(item *document.Value) bool { return containsValue(item, matches) }) ||
+		slices.ContainsFunc(v.Fields, func(f document.Field) bool { return containsValue(f.Value, matches) })
 }
 
 // statedAlsoBy returns the part of the content that can be compared with another file. Files of one format have the same

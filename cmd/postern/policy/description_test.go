@@ -2,6 +2,7 @@ package policy
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -33,6 +34,8 @@ func TestSurroundings(t *testing.T) {
 		private   = "{id: a, endpointConfiguration: {types: [PRIVATE]}, disableExecuteApiEndpoint: true, policy: {Statement: " + statement + "}}"
 	)
 	const twins = "{a: {handler: bootstrap, package: {artifact: a}}, b: {handler: bootstrap, package: {artifact: b}}, f:"
+	const typeOfStage = `stage: dev, endpointType: "${self:custom.${self:provider.stage}}",`
+	associated := strings.Replace(private, "[PRIVATE]", "[PRIVATE], vpcEndpointIds: [vpce-1]", 1)
 	const secondEvent = "}}, {http: {method: put, path: a, "
 	for name, c := range map[string]struct{ old, changed, access, doubt string }{
 		"the default type": {old: service("", "", ""), changed: service("endpointType: edge,", "", "")},
@@ -107,7 +110,7 @@ func TestSurroundings(t *testing.T) {
 		},
 		"authorizers in two formats": {old: guarded("a"), changed: service("", "authorizer: a", ""), doubt: "different formats"},
 		"endpoints in two formats": {
-			old:     strings.Replace(private, "[PRIVATE]", "[PRIVATE], vpcEndpointIds: [vpce-1]", 1),
+			old:     associated,
 			changed: service("endpointType: private,", "", ""),
 			access:  "lost by callers of the host name",
 		},
@@ -212,6 +215,64 @@ func TestSurroundings(t *testing.T) {
 			changed: service(`endpointType: "${opt:type}",`, "", ""),
 			doubt:   "serverless print",
 		},
+		"a type for each stage": {
+			old:     service(typeOfStage, "", "custom: {dev: private}"),
+			changed: service(typeOfStage, "", "custom: {dev: regional}"),
+			access:  "from PRIVATE to REGIONAL",
+		},
+		"a variable default host": {
+			old:     private,
+			changed: strings.Replace(service("endpointType: private,", "", ""), "{res", `{disableDefaultEndpoint: "${param:a}", res`, 1),
+			doubt:   "serverless print",
+		},
+		"overridden endpoints": {
+			old: associated,
+			changed: service("", "", "resources: {extensions: {ApiGatewayRestApi: {Properties: "+
+				"{DisableExecuteApiEndpoint: true, EndpointConfiguration: {Types: [PRIVATE], VpcEndpointIds: [vpce-1]}}}}}"),
+		},
+		"a disabled preflight method": {old: service("", "", ""), changed: service("", "cors: false", "")},
+		"another header of a token": {
+			old:     service("", "authorizer: a", ""),
+			changed: service("", "authorizer: {name: a, identitySource: method.request.header.A}", ""),
+			access:  "has changed",
+		},
+		"the default header of an uncached token": {
+			old:     service("", "authorizer: {name: a, resultTtlInSeconds: 0}", ""),
+			changed: service("", "authorizer: {name: a, resultTtlInSeconds: 0, identitySource: method.request.header.Authorization}", ""),
+		},
+		"the cache of another project's function": {
+			old:     service("", "authorizer: {arn: 'arn:a'}", ""),
+			changed: service("", "authorizer: {arn: 'arn:a', resultTtlInSeconds: 0}", ""),
+			access:  "no longer cached",
+		},
+		"a variable in a name": {
+			old: service("", `authorizer: "a-${env:B}"`, ""), changed: service("", `authorizer: "a-${env:B}"`, ""), doubt: "${env:B}",
+		},
+		"transformed components": {
+			old:     definition("", "components: {'Fn::Transform': a}"),
+			changed: definition("", "components: {'Fn::Transform': a}"),
+			doubt:   "depends on",
+		},
+		"an imported list of endpoints": {
+			old:     service("vpcEndpointIds: !ImportValue a ,", "", ""),
+			changed: service("vpcEndpointIds: !ImportValue b ,", "", ""),
+			access:  "lost by callers of the host name",
+		},
+		"endpoints in a definition": {
+			old: private, changed: definition("", strings.Replace(endpoints, "[a]", "[vpce-1]", 1)), access: "gained by callers of the host",
+		},
+		"endpoints only in the old format": {old: associated, changed: definition("", "")},
+		"endpoints only in the new format": {old: definition("", ""), changed: associated},
+		"an old variable type": {
+			old:     service(`endpointType: "${opt:type}",`, "", ""),
+			changed: strings.Replace(private, "true", "false", 1),
+			doubt:   "serverless print",
+		},
+		"included functions beside no methods": {
+			old:     strings.Replace(service("endpointType: private,", "", ""), "functions: {", `functions: {g: "${file(a)}", `, 1),
+			changed: strings.Replace(private, "true", "false", 1),
+		},
+		"an authorizer beside no methods": {old: private, changed: guarded("a")},
 		"other included resources": {
 			old:     service("", "", "resources: ${file(a.yml)}"),
 			changed: service("", "", "resources: ${file(b.yml)}"),
@@ -259,18 +320,29 @@ func TestSurroundings(t *testing.T) {
 
 func TestAuthorizationsAreAssumedOnlyIfAllAreShown(t *testing.T) {
 	const service = "service: a\nprovider: {resourcePolicy: [" + statement + "]}\nfunctions: {f: {events: [http: GET a]}}\n"
-	const definition = "openapi: 3.0.1\npaths: {/a: {get: {}}}\nx-amazon-apigateway-policy: {Statement: " + statement + "}\n"
+	const integration = "x-amazon-apigateway-integration: {uri: a}"
+	const definition = "openapi: 3.0.1\npaths: {/a: {get: {" + integration + "}}}\nx-amazon-apigateway-policy: {Statement: " + statement + "}\n"
 	const secured = definition + "security: [a: []]\n"
+	open := must(parsePolicy("open", []byte(definition), policy.Parse))
 	for text, want := range map[string]int{
+		strings.Replace(definition, integration, "x-amazon-apigateway-auth: {type: AWS_IAM}", 1): 1,
+		"{id: a, endpointConfiguration: {}, policy: {Statement: " + statement + "}}":             0,
+
 		service:                  1,
 		service + "plugins: [a]": 0,
 		definition:               1,
 		secured:                  0,
+		strings.Replace(definition, "uri: a", "uri: [!Sub a ]", 1):                                                    0,
+		strings.Replace(definition, integration, "", 1):                                                               0,
 		secured + "components: {securitySchemes: {a: {type: apiKey, name: A, x-amazon-apigateway-authtype: custom}}}": 0,
 	} {
 		file := must(parsePolicy("file", []byte(text), policy.Parse))
 		if got := compareSurroundings(file, file, false); len(got.authorizations) != want || len(got.doubts) > 0 {
 			t.Errorf("got %+v for\n%s", got, text)
+		}
+		assumed := slices.Concat(compareSurroundings(file, open, false).authorizations, compareSurroundings(open, file, false).authorizations)
+		if want == 0 && len(assumed) > 0 {
+			t.Errorf("beside an open API, got %v for\n%s", assumed, text)
 		}
 	}
 }

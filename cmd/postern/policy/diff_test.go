@@ -233,3 +233,20 @@ func TestPrefixOf(t *testing.T) {
 		}
 	}
 }
+
+func TestAuthorizationFlagOverridesTheFiles(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const deny = `{Effect: Deny, Principal: "*", Action: "execute-api:Invoke", Resource: "*"}`
+	for name, statements := range map[string]string{"old": deny, "new": strings.Replace(deny, `"*"}`, `"execute-api:/dev/*"}`, 1)} {
+		text := "service: a\nprovider: {resourcePolicy: [" + statements + "]}\nfunctions: {f: {events: [http: GET a]}}"
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, given := range [][]string{nil, {"AWS_IAM"}} {
+		c := diffCmd{Old: "old", New: "new", ExitCode: true, Authorization: given}
+		if err := c.Run(t.Context(), &cli.Globals{Stdout: io.Discard, Stderr: io.Discard}); (err == nil) != (given == nil) {
+			t.Errorf("with the authorization %q, a narrower Deny gives %v", given, err)
+		}
+	}
+}

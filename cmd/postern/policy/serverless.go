@@ -24,20 +24,27 @@ func isServerless(root *document.Value) bool {
 // serverlessEndpointType returns the API's endpoint type in upper case, or an empty string if the file does not show it.
 func serverlessEndpointType(root *document.Value) string {
 	provider := cmp.Or(root.Get("provider"), root)
-	stated := textOf(resolved(root, provider.Get("endpointType")))
+	stated := valueOf(root, provider.Get("endpointType"))
 	if stated == "" && root.Get("provider") != nil && provider.Get("apiGateway").Get("restApiId") == nil {
 		stated = "EDGE"
 	}
-	for _, f := range (&serverlessReader{root: root}).resources() {
-		types := f.Value.Get("Properties").Get("EndpointConfiguration").Get("Types")
-		if f.Key == "ApiGatewayRestApi" && types != nil && len(types.Items) == 1 {
-			stated = textOf(resolved(root, types.Items[0]))
-		}
+	if types := textsOf(root, overriddenProperties(root).Get("EndpointConfiguration").Get("Types")); len(types) == 1 {
+		stated = types[0]
 	}
 	if kindsOfAPIs[strings.ToUpper(stated)] == "" {
 		return ""
 	}
 	return strings.ToUpper(stated)
+}
+
+// overriddenProperties returns the properties that a file sets on its generated API under resources, or nil.
+func overriddenProperties(root *document.Value) (properties *document.Value) {
+	for _, f := range (&serverlessReader{root: root}).resources() {
+		if f.Key == "ApiGatewayRestApi" {
+			properties = cmp.Or(f.Value.Get("Properties"), properties)
+		}
+	}
+	return properties
 }
 
 // findInServerless completes a list of statements as the Serverless Framework does.

@@ -29,8 +29,10 @@ func describeServerless(root *document.Value) description {
 	r.readCode()
 	provider := cmp.Or(root.Get("provider"), root)
 	gateway := provider.Get("apiGateway")
+	overridden := overriddenProperties(root)
+	disablesHost := cmp.Or(overridden.Get("DisableExecuteApiEndpoint"), gateway.Get("disableDefaultEndpoint"))
 	r.content.RestApi = &apigatewayv1.RestApi{
-		DisableExecuteApiEndpoint: new(r.isTrue(gateway.Get("disableDefaultEndpoint"))),
+		DisableExecuteApiEndpoint: new(r.isTrue(disablesHost)),
 		ApiKeySource:              new(strings.ToUpper(r.text(gateway.Get("apiKeySourceType")))),
 	}
 	// The plugin for Step Functions adds its events to the same API.
@@ -50,7 +52,8 @@ func describeServerless(root *document.Value) description {
 		remedy:       fromServerless,
 		endpointType: serverlessEndpointType(root),
 		isTypeHidden: anyVariable().MatchString(r.text(provider.Get("endpointType"))),
-		endpoints:    textsOf(root, provider.Get("vpcEndpointIds")),
+		isHostHidden: anyVariable().MatchString(r.text(disablesHost)),
+		endpoints:    textsOf(root, cmp.Or(overridden.Get("EndpointConfiguration").Get("VpcEndpointIds"), provider.Get("vpcEndpointIds"))),
 		keys:         map[string]string{},
 		content:      r.content,
 		hasMethods:   root.Get("functions") != nil || root.Get("service") != nil,

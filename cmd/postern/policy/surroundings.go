@@ -33,7 +33,7 @@ func compareSurroundings(oldFile, newFile policyFile, isKindGiven bool) (s surro
 	old, changed := oldFile.describe(), newFile.describe()
 	isAlike := old.format == changed.format
 	s.compareTypes(old, changed, isKindGiven)
-	if isAlike || old.hasMethods && changed.hasMethods {
+	if isAlike || old.hasMethods && changed.hasMethods || old.isHostHidden || changed.isHostHidden {
 		s.doubtUnread(old)
 		s.doubtUnread(changed)
 		if old.overrides != changed.overrides {
