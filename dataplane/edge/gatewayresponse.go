@@ -18,12 +18,16 @@ func (q *request) findGatewayResponse(a *reply) *mapping.GatewayResponse {
 }
 
 // writeGatewayResponse writes the API's custom gateway response for a refused request.
-func (q *request) writeGatewayResponse(own *mapping.GatewayResponse, r *http.Request, status int) {
+func (q *request) writeGatewayResponse(own *mapping.GatewayResponse, r *http.Request, usual *reply) {
 	q.addForwardedHeaders(r)
 	in := integration.InputOf(r)
 	in.Path, in.Context = &q.params, q
 	header := q.out.Header()
-	reply := own.Reply(&in, status, header)
+	reply := own.Reply(&in, usual.status, header)
+	if usual == &q.injected {
+		// A test must get the status that its fault names.
+		reply.Status = usual.status
+	}
 	if !mapping.HasBody(reply.Status) {
 		delete(header, "Content-Type")
 		q.out.WriteHeader(reply.Status)

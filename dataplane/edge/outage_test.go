@@ -174,7 +174,7 @@ func TestInjectedStatusIsAGatewayError(t *testing.T) {
 		w := newWorld()
 		w.outages = []*outagev1.Outage{{Fault: "f", Api: privateAPI, Share: 1, Status: uint32(status)}}
 		for _, kind := range responseTypes {
-			own := gatewayResponse(kind, "", `$context.error.responseType: $context.error.message`, "X-Type", "'"+kind+"'")
+			own := gatewayResponse(kind, "418", `$context.error.responseType: $context.error.message`, "X-Type", "'"+kind+"'")
 			w.stages[0].GatewayResponses = append(w.stages[0].GatewayResponses, own)
 		}
 		got := serveFrom(w.edge(t), viaA, httptest.NewRequestWithContext(t.Context(), "GET", "https://"+privateHost+"/prod/pets", nil))

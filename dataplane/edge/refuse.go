@@ -57,7 +57,7 @@ func (q *request) writeRefusal(r *http.Request, v verdict) {
 		header["x-amzn-ErrorType"] = []string{a.errorType}
 	}
 	if custom := q.findGatewayResponse(a); custom != nil {
-		q.writeGatewayResponse(custom, r, a.status)
+		q.writeGatewayResponse(custom, r, a)
 		return
 	}
 	body := a.body

@@ -27,7 +27,8 @@ type addCmd struct {
 // Help is shown by `postern fault add --help`.
 func (addCmd) Help() string {
 	return `The fault lasts until you press Ctrl-C, for the time of --for, or while the program after -- runs. The last line then
-counts the fault's hits. A second fault on a resource of the same name replaces the first, but those of a backend add up.
+counts the fault's hits. A second fault on a resource of the same name replaces the first, but different faults of a
+backend add up.
 
 Examples:
   postern fault add api orders status 503 first 2 -- pytest
