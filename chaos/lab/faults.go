@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/posternhq/postern/chaos/history"
@@ -39,8 +40,10 @@ type activeFault struct {
 	key string
 	// metTraffic is the result of Lab.FollowOutage, and returns false for other faults.
 	metTraffic func() bool
-	done       chan struct{}
-	stop       context.CancelFunc
+	// hasSuccessor is true once this run has begun to inject a fault that replaces this one.
+	hasSuccessor atomic.Bool
+	done         chan struct{}
+	stop         context.CancelFunc
 	// err is valid once done is closed.
 	err error
 }
@@ -59,6 +62,7 @@ func (l *Lab) InjectFault(ctx context.Context, f fault.Fault, lasts time.Duratio
 	if in.IsTotalOutage() && l.FollowOutage != nil {
 		metTraffic = l.FollowOutage(ctx, in)
 	}
+	replaced := l.announceSuccessor(in)
 	// Record the fault first, because clients notice it before the supervisor responds.
 	began, key := time.Now(), l.recordFaultStart(in.String(), affectedMembers(in))
 	a, err := l.client.AddFault(ctx, supervision.Wanted{
@@ -77,12 +81,11 @@ func (l *Lab) InjectFault(ctx context.Context, f fault.Fault, lasts time.Duratio
 	h := &activeFault{
 		injection: injection, began: began, duration: lasts, done: make(chan struct{}), stop: stop, key: key, metTraffic: metTraffic,
 	}
-	l.mu.Lock()
-	for _, earlier := range l.activeFaults {
-		if in.Replaces(earlier.injection.Fault) && earlier.injection.RecordReplacement(in) {
-			earlier.stop()
-		}
+	for _, earlier := range replaced {
+		earlier.injection.RecordReplacement(in)
+		earlier.stop()
 	}
+	l.mu.Lock()
 	l.activeFaults[a.Fault.ID] = h
 	for _, name := range in.On {
 		l.corrupted[name] = l.corrupted[name] || in.Effect == fault.Flip
@@ -106,6 +109,23 @@ func (l *Lab) InjectFault(ctx context.Context, f fault.Fault, lasts time.Duratio
 		return nil, fmt.Errorf("%s has not confirmed the fault %q: %s", name, in, a.Silent[name])
 	}
 	return injection, nil
+}
+
+// announceSuccessor marks the faults that a later fault replaces, and returns those whose time is not yet over. The other faults
+// are ending anyway, but the supervisor may get the later fault first.
+func (l *Lab) announceSuccessor(later fault.Fault) (cutShort []*activeFault) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, earlier := range l.activeFaults {
+		if !later.Replaces(earlier.injection.Fault) {
+			continue
+		}
+		earlier.hasSuccessor.Store(true)
+		if earlier.duration == 0 || time.Since(earlier.injection.Began) < earlier.duration {
+			cutShort = append(cutShort, earlier)
+		}
+	}
+	return cutShort
 }
 
 // resolveRoles returns the fault with roles, such as leader, replaced by the names of the processes that have
@@ -188,7 +208,7 @@ func (l *Lab) renewUntilEnd(ctx context.Context, id string, h *activeFault) {
 	}
 	for _, f := range cleared.Cleared {
 		isCleanUp := l.HasRollbacks && f.EndedBy == supervision.Removed
-		if f.EndedBy != "" && !isCleanUp && h.injection.Replacement() == nil {
+		if f.EndedBy != "" && !isCleanUp && !h.hasSuccessor.Load() {
 			h.err = fmt.Errorf("the fault %q disappeared early: it was %s", f.Fault, f.EndedBy)
 		}
 	}

@@ -97,3 +97,22 @@ func TestRunReplacesItsOwnFault(t *testing.T) {
 		t.Errorf("got %v, and the replacements %v and %v", first.err, first.injection.Replacement(), other.injection.Replacement())
 	}
 }
+
+// The supervisor can get the next step of a ramp before the end of the previous step.
+func TestFaultThatEndsOnTimeIsNotReplaced(t *testing.T) {
+	l, _ := newLab(supervision.Held{EndedBy: supervision.ReplacedBy("api a slow 2s")})
+	hasBegun := make(chan struct{})
+	l.FollowOutage = func(context.Context, fault.Fault) func() bool {
+		return func() bool {
+			<-hasBegun
+			return false
+		}
+	}
+	first := inject(t, l, "api a down", time.Nanosecond)
+	inject(t, l, "api a slow 2s", 0)
+	close(hasBegun)
+	<-first.done
+	if first.err != nil || first.injection.Replacement() != nil {
+		t.Errorf("got %v, and the replacement %v", first.err, first.injection.Replacement())
+	}
+}
