@@ -61,6 +61,8 @@ type virtualClient struct {
 	ignoresStatus bool
 	// breaksLater is true if all requests fail from two seconds after the fault.
 	breaksLater bool
+	// bannerLines is the number of lines that a persistent program prints before its first request.
+	bannerLines int
 }
 
 // loggedRequest is what a client knows about one of its requests.
@@ -162,6 +164,9 @@ const greeting = "Picked up JAVA_TOOL_OPTIONS\n" + `{"time":1,"level":"info"}`
 
 func (w *virtualWorld) loop(ctx context.Context, cmd *exec.Cmd) error {
 	fmt.Fprintln(cmd.Stderr, greeting)
+	for range w.client.bannerLines {
+		fmt.Fprintln(cmd.Stdout, "> node client.js")
+	}
 	for sched.Sleep(ctx, w.client.interval) {
 		r := w.send(ctx)
 		r.hasFailed = r.hasFailed && !w.client.ignoresStatus
@@ -215,6 +220,7 @@ func (w *virtualWorld) attempt() (took time.Duration, isHit bool) {
 	case !w.isFaulty(time.Now()):
 		return took, false
 	case kind == hangsAll:
+		w.refused++
 		return w.client.timeout, true
 	case kind == refusesSome && w.random.IntN(100) >= 30, kind == refusesFirst && w.refused > 0:
 		return took, false
@@ -286,8 +292,11 @@ func runVirtually(t *testing.T, f virtualFault, c virtualClient, gate virtualGat
 			t.Fatal(err)
 		}
 		own.outcome.AtEdges = &usertraffic.Coverage{}
-		if w.injected.Kind == fault.API {
+		switch w.injected.Kind {
+		case fault.API:
 			own.outcome.AtEdges = &usertraffic.Coverage{Requests: w.attempts, Errors: w.refused}
+		case fault.Link:
+			own.outcome.AtEdges = &usertraffic.Coverage{Requests: w.attempts - w.refused}
 		}
 		judged.Traffic = traffic.Coverage(w.recorder.Epoch())
 		judged.Program = &own.outcome

@@ -77,6 +77,12 @@ func checkLimits(t *testing.T) {
 		limit := []float64{0, 1, 20}[r.IntN(3)]
 		c.ignoresStatus = c.hidesFailures && f.kind == refusesShare(percent) && r.IntN(2) == 0
 		c.breaksLater = !c.hidesFailures && r.IntN(5) == 0
+		c.bannerLines = 3 * r.IntN(2)
+		if !c.hidesFailures && r.IntN(4) == 0 {
+			f.kind = hangsAll
+			c.timeout = 4 * time.Second
+			limit = 100
+		}
 		const provider = "{type: postern, errors: own, period: during}"
 		probe := fmt.Sprintf("- {type: probe, name: errors, tolerance: [0, %g], provider: %s}", limit, provider)
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -119,7 +125,7 @@ func classify(run virtualRun, c virtualClient, limit float64) string {
 	hasMet := slices.ContainsFunc(run.log, func(r loggedRequest) bool { return r.hasMetFault })
 	hasFailed := slices.ContainsFunc(run.log, func(r loggedRequest) bool { return r.hasFailed })
 	// The world counts only the hits of faults at the edges.
-	hasTrueHits := run.fault.kind != refusesSome && run.fault.kind != refusesAll
+	hasTrueHits := !slices.Contains([]harm{refusesSome, refusesAll, hangsAll}, run.fault.kind)
 	switch {
 	case !hasMet && hasTrueHits:
 		return luckyClient

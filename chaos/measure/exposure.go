@@ -90,23 +90,24 @@ func (s Summary) MissedSteps() (names []string) {
 const maxMissChance = 0.01
 
 // UncertainSteps names the steps whose faults the user's program may have missed, because their hits may all be the load's.
-func (s Summary) UncertainSteps(isPersistent bool) (names []string) {
+// mayAskNoName is true if the program can keep its connections, or has not called any API.
+func (s Summary) UncertainSteps(mayAskNoName bool) (names []string) {
 	for _, e := range s.Effects {
-		if hasLoad := len(e.Services) > 1; hasLoad && e.hasProgram() && e.mayHaveHitOnlyLoad(isPersistent) {
+		if hasLoad := len(e.Services) > 1; hasLoad && e.hasProgram() && e.mayHaveHitOnlyLoad(mayAskNoName) {
 			names = append(names, e.Step)
 		}
 	}
 	return names
 }
 
-func (e Effect) mayHaveHitOnlyLoad(isPersistent bool) bool {
+func (e Effect) mayHaveHitOnlyLoad(mayAskNoName bool) bool {
 	f, _ := fault.Parse(e.Fault)
 	own := e.Services[0]
 	switch {
 	case own.damage.failed > 0, !f.HitsAnyClient():
 		return false
-	case f.Kind == fault.DNS && isPersistent:
-		// A program that keeps its connections asks for no name, and a busy machine can slow a request down.
+	case f.Kind == fault.DNS && mayAskNoName:
+		// A busy machine can slow a request down too.
 		return !f.Has(fault.Slows) || own.damage.slow == 0
 	}
 	missChance := math.Pow(1-f.Percent/100, float64(own.Periods[experiment.PeriodDuring].Requests))

@@ -61,9 +61,9 @@ type Coverage struct {
 	Redirects int
 	Flows     []Flow
 	Gaps      []Gap
-	// Failures contains the times at which requests failed, and MoreFailures counts the failures beyond maxFailures. Both
+	// Failures contains the periods of the failed requests, and MoreFailures counts the failures beyond maxFailures. Both
 	// omit the requests of gates, as Usage does.
-	Failures     []time.Time
+	Failures     []Period
 	MoreFailures int
 	Usage        requestclass.Usage
 	Caches       []CacheUse
@@ -99,7 +99,7 @@ type Collector struct {
 	gaps  []Gap
 	// open contains the indexes of the gaps of active faults, by the faults' keys.
 	open         map[string][]int
-	failures     []time.Time
+	failures     []Period
 	moreFailures int
 	slow         []SlowRequest
 	usage        requestclass.Usage
@@ -161,7 +161,7 @@ func (c *Collector) addRequest(l history.Line, period Period) {
 	switch {
 	case l.Outcome == history.OK || l.FromGate:
 	case len(c.failures) < maxFailures:
-		c.failures = append(c.failures, period.To)
+		c.failures = append(c.failures, period)
 	default:
 		c.moreFailures++
 	}
@@ -217,9 +217,9 @@ func (c *Collector) ForgetFailures(times []int64) {
 	for _, at := range times {
 		counts[timeAtOffset(at)]++
 	}
-	c.failures = slices.DeleteFunc(c.failures, func(at time.Time) bool {
-		counts[at]--
-		return counts[at] >= 0
+	c.failures = slices.DeleteFunc(c.failures, func(request Period) bool {
+		counts[request.To]--
+		return counts[request.To] >= 0
 	})
 }
 
@@ -273,10 +273,12 @@ func (c *Collector) Coverage(epoch time.Time) *Coverage {
 		Requests:     c.requests,
 		Errors:       c.errors,
 		Redirects:    c.redirects,
-		Failures:     absoluteTimes(epoch, c.failures),
 		MoreFailures: c.moreFailures,
 		Usage:        c.usage,
 		Caches:       c.cacheUses(epoch),
+	}
+	for _, request := range c.failures {
+		coverage.Failures = append(coverage.Failures, absolute(request))
 	}
 	for _, request := range c.slow {
 		request.Period = absolute(request.Period)

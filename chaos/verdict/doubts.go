@@ -91,15 +91,16 @@ func untoleratedErrors(j *runner.Journal, seen *usertraffic.Coverage, judged use
 	if slices.ContainsFunc(probes, judgesAllErrors) {
 		return 0
 	}
-	failures := slices.DeleteFunc(slices.Clone(seen.Failures), func(t time.Time) bool {
-		return !judged.Contains(t) || isJudgedDuring(probes, faults, t)
+	failures := slices.DeleteFunc(slices.Clone(seen.Failures), func(request usertraffic.Period) bool {
+		return !judged.Contains(request.To) || isJudgedDuring(probes, faults, request)
 	})
 	for _, r := range allRuns(j) {
 		if !mayExpectError(r) {
 			continue
 		}
 		running := usertraffic.Period{From: time.Time(r.Start).Add(-timestampSkew), To: time.Time(r.End).Add(timestampSkew)}
-		if i := slices.IndexFunc(failures, running.Contains); i >= 0 {
+		endedMeanwhile := func(request usertraffic.Period) bool { return running.Contains(request.To) }
+		if i := slices.IndexFunc(failures, endedMeanwhile); i >= 0 {
 			failures = slices.Delete(failures, i, i+1)
 		}
 	}
@@ -115,15 +116,16 @@ func judgesAllErrors(probe *runner.Run) bool {
 
 func countsErrors(p *experiment.Postern) bool { return p.Quantile == 0 && !calls.IsEdge(p.Calls) }
 
-// covers reports whether a request that ended at a time belongs to the fault's period "during".
-func (f faultStep) covers(at time.Time) bool {
-	return f.known && !at.Before(time.Time(f.step.Start)) && !at.After(f.period.To.Add(Brief))
+// covers reports whether a request belongs to the fault's period "during", or has ended right after that period.
+func (f faultStep) covers(request usertraffic.Period) bool {
+	isInTime := request.From.Before(f.period.To) || !request.To.After(f.period.To.Add(Brief))
+	return f.known && !request.To.Before(time.Time(f.step.Start)) && isInTime
 }
 
-// isJudgedDuring reports whether an `errors` probe with the period "during" has judged the requests that ended at a time.
-func isJudgedDuring(probes []*runner.Run, faults []faultStep, at time.Time) bool {
+// isJudgedDuring reports whether an `errors` probe with the period "during" has judged a request.
+func isJudgedDuring(probes []*runner.Run, faults []faultStep, request usertraffic.Period) bool {
 	for _, f := range faults {
-		if !f.covers(at) {
+		if !f.covers(request) {
 			continue
 		}
 		for _, probe := range probes {

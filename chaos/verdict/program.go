@@ -93,10 +93,10 @@ func (p *Program) addEvidence(result *evidence.Result, e *experiment.Experiment,
 	if p.AtEdges.Requests == 0 && !slices.Contains(kindsOfFaults(j), fault.Calls) {
 		result.Exclude("No request of your program reached an API at an edge.")
 	}
-	if p.AtEdges.Errors > 0 && reported.Errors == 0 {
+	if countErrorsSinceMethod(j, p.AtEdges) > 0 && countErrorsSinceMethod(j, reported) == 0 {
 		result.Exclude("Your program reported no failure, but the edges returned %s. "+
 			"It has retried, or ignores errors, as curl does without -f.",
-			wording.Counted(p.AtEdges.Errors, "error"))
+			wording.Counted(countErrorsSinceMethod(j, p.AtEdges), "error"))
 	}
 	if line := p.findComplaint(j, reported); line != "" {
 		text := fmt.Sprintf("Your program wrote %.100q to standard error, where no request is counted. ", line)
@@ -122,7 +122,7 @@ func (p *Program) addEvidence(result *evidence.Result, e *experiment.Experiment,
 	if p.ignoresErrors(reported) {
 		result.AddDoubt("failed-requests", "The edges returned %s, of which your program has reported %d. "+
 			"It has not retried the rest. Let it check each status, as curl does with -f. It may also have a fallback.",
-			wording.Counted(p.AtEdges.Errors, "error"), reported.Errors)
+			wording.Counted(countErrorsSinceMethod(j, p.AtEdges), "error"), countErrorsSinceMethod(j, reported))
 	}
 	if hasLimit(e, j, cfg) {
 		addFailureDoubt(result, j, withoutJudgedFailures(*reported, cfg.Thresholds, faultsOf(j)))
@@ -135,19 +135,19 @@ func (p *Program) callsOtherServers(reported *usertraffic.Coverage) bool {
 	return 10*p.AtEdges.Requests < 9*reported.Requests
 }
 
-// ignoresErrors reports whether the edges have seen too few requests for the program to have retried its unreported errors.
+// ignoresErrors reports whether the program has reported more successes than the edges have returned.
 func (p *Program) ignoresErrors(reported *usertraffic.Coverage) bool {
-	unreported := p.AtEdges.Errors - reported.Errors
-	retries := p.AtEdges.Requests - reported.Requests
-	// A negative number shows that the edges have not seen every request.
-	return retries >= 0 && retries < unreported && len(p.AtEdges.Gaps) == 0
+	successes := reported.Requests - reported.Errors
+	haveEdgesSeenAll := successes <= p.AtEdges.Requests && len(p.AtEdges.Gaps) == 0
+	return haveEdgesSeenAll && successes > p.AtEdges.Requests-p.AtEdges.Errors
 }
 
-func countJudgedFailures(j *runner.Journal, reported *usertraffic.Coverage) int {
-	count := reported.MoreFailures
-	for _, at := range reported.Failures {
-		if len(j.Run) > 0 && judgedPeriod(j).Contains(at) {
-			count++
+// countErrorsSinceMethod omits the errors of a program's start, among which is each line of its banner.
+func countErrorsSinceMethod(j *runner.Journal, seen *usertraffic.Coverage) int {
+	count := seen.Errors
+	for _, request := range seen.Failures {
+		if len(j.Run) > 0 && request.To.Before(judgedPeriod(j).From) {
+			count--
 		}
 	}
 	return count
@@ -156,10 +156,11 @@ func countJudgedFailures(j *runner.Journal, reported *usertraffic.Coverage) int 
 // findComplaint returns a line of standard error that may stand for a failure which the program has not reported, or "".
 func (p *Program) findComplaint(j *runner.Journal, reported *usertraffic.Coverage) string {
 	mayFailUnseen := p.callsOtherServers(reported) || slices.ContainsFunc(faultsOf(j), faultStep.canActUnseen)
+	failures := countErrorsSinceMethod(j, reported)
 	switch c := p.Complaints; {
-	case p.AtEdges.Errors > reported.Errors && c.New != "":
+	case countErrorsSinceMethod(j, p.AtEdges) > failures && c.New != "":
 		return cmp.Or(c.Unusual, c.New)
-	case mayFailUnseen && c.Repeats > countJudgedFailures(j, reported):
+	case mayFailUnseen && c.Repeats > failures:
 		return c.Unusual
 	}
 	return p.Complaints.InPause

@@ -21,7 +21,7 @@ func seeing(until time.Duration, seen coverage) Config {
 }
 
 func failedAt(at float64) Config {
-	return seeing(12, coverage{Errors: 1, Failures: []time.Time{second(at)}})
+	return seeing(12, coverage{Errors: 1, Failures: []usertraffic.Period{between(at, at)}})
 }
 
 // If one of the user's requests fails, the run has a doubt until a probe tolerates that.

@@ -2,7 +2,6 @@ package verdict
 
 import (
 	"slices"
-	"time"
 
 	"github.com/posternhq/postern/chaos/measure"
 	"github.com/posternhq/postern/chaos/usertraffic"
@@ -45,8 +44,8 @@ func withoutJudgedFailures(seen usertraffic.Coverage, thresholds []Threshold, fa
 			continue
 		}
 		seen.MoreFailures = 0
-		seen.Failures = slices.DeleteFunc(slices.Clone(seen.Failures), func(at time.Time) bool {
-			return !t.IsOnlyDuring || slices.ContainsFunc(faults, func(f faultStep) bool { return f.covers(at) })
+		seen.Failures = slices.DeleteFunc(slices.Clone(seen.Failures), func(request usertraffic.Period) bool {
+			return !t.IsOnlyDuring || slices.ContainsFunc(faults, func(f faultStep) bool { return f.covers(request) })
 		})
 	}
 	return &seen

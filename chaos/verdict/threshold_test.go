@@ -2,7 +2,6 @@ package verdict
 
 import (
 	"testing"
-	"time"
 
 	"github.com/posternhq/postern/chaos/usertraffic"
 )
@@ -17,16 +16,18 @@ func TestThresholds(t *testing.T) {
 	besideAFailure := func(judgesOwnFailures bool) Config {
 		cfg := limited(Held)
 		cfg.Thresholds[0].JudgesOwnFailures = judgesOwnFailures
-		cfg.Traffic = &usertraffic.Coverage{Requests: 10, Errors: 1, Failures: []time.Time{second(2)}}
+		cfg.Traffic = &usertraffic.Coverage{Requests: 10, Errors: 1, Failures: []usertraffic.Period{between(2, 2)}}
 		cfg.Program = &Program{AtEdges: cfg.Traffic}
 		return cfg
 	}
 	failingAt := func(at float64, isOnlyDuring bool) Config {
 		cfg := besideAFailure(true)
 		cfg.Thresholds[0].IsOnlyDuring = isOnlyDuring
-		cfg.Traffic.Failures[0] = second(at)
+		cfg.Traffic.Failures[0] = between(at, at)
 		return cfg
 	}
+	timingOut := failingAt(9, true)
+	timingOut.Traffic.Failures[0].From = second(2)
 	const question = "extensions: [{name: postern, question: true, client: {command: [curl]}}]"
 	method := steps{timed}
 	bypassing := besideAFailure(true)
@@ -42,6 +43,7 @@ func TestThresholds(t *testing.T) {
 		"a client of an API":      {more: question, method: steps{breakAPIs}, cfg: besideAFailure(true), says: "was met"},
 		"failures that it judges": {more: question, method: method, cfg: besideAFailure(true), says: "was met"},
 		"a failure in its period": {more: question, method: method, cfg: failingAt(2, true)},
+		"a timeout of its period": {more: question, method: method, cfg: timingOut},
 		"a later failure":         {more: question, method: method, cfg: failingAt(9, true), code: 2, says: "--accept failed-requests"},
 		"a judged later failure":  {more: question, method: method, cfg: failingAt(9, false)},
 		"failures that it misses": {more: question, method: method, cfg: besideAFailure(false), code: 2, says: "--accept failed-requests"},

@@ -200,7 +200,7 @@ func (f Fault) IsOnClientLink() bool {
 
 // HitsAnyClient reports whether the fault's hits cannot tell a user's program from the built-in load, because a packet does not say
 // who has sent it.
-func (f Fault) HitsAnyClient() bool { return f.Kind == DNS || f.IsOnClientLink() }
+func (f Fault) HitsAnyClient() bool { return f.Kind == DNS && !f.Has(DelaysChanges) || f.IsOnClientLink() }
 
 // ActsOnRequests reports whether the fault has its full effect on the first request that meets it. All other
 // faults need time, because the cluster must notice them and react.

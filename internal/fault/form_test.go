@@ -52,7 +52,12 @@ func TestPropertiesOfFaults(t *testing.T) {
 }
 
 func TestWhichHitsMayBeAnyClients(t *testing.T) {
-	for text, want := range map[string]bool{"dns all down": true, "links clients edge1 cut": true, "link n1 n2 cut": false} {
+	for text, want := range map[string]bool{
+		"dns all down":            true,
+		"dns all lag 5s":          false,
+		"links clients edge1 cut": true,
+		"link n1 n2 cut":          false,
+	} {
 		if got := must(t, text)[0].Fault.HitsAnyClient(); got != want {
 			t.Errorf("%s: got %t", text, got)
 		}
