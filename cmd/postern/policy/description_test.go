@@ -272,7 +272,39 @@ func TestSurroundings(t *testing.T) {
 			old:     strings.Replace(service("endpointType: private,", "", ""), "functions: {", `functions: {g: "${file(a)}", `, 1),
 			changed: strings.Replace(private, "true", "false", 1),
 		},
-		"an authorizer beside no methods": {old: private, changed: guarded("a")},
+		"a disabled key": {
+			old:     service("apiKeys: [{name: a}],", "private: true", ""),
+			changed: service("apiKeys: [{name: a, enabled: false}],", "private: true", ""),
+			access:  "lost by callers with the API key a",
+		},
+		"a key without a name": {
+			old:     service("apiKeys: [{description: a}],", "private: true", ""),
+			changed: service("", "private: true", ""),
+			access:  "lost by callers with the API key that has no name",
+		},
+		"the default header of a cached request": {
+			old:     service("", "authorizer: {name: a, type: request}", ""),
+			changed: service("", "authorizer: {name: a, type: request, identitySource: method.request.header.Authorization}", ""),
+		},
+		"an authorizer of the command line": {
+			old: service("", `authorizer: "${opt:a}"`, ""), changed: service("", `authorizer: "${opt:a}"`, ""), doubt: "${opt:a}",
+		},
+		"a computed endpoint in two formats": {
+			old:     strings.Replace(associated, "true", "false", 1),
+			changed: service("endpointType: private, vpcEndpointIds: [!Ref a ],", "", ""),
+		},
+		"an API that becomes private":    {old: service("", "", ""), changed: service("endpointType: private,", "", ""), access: "lost by"},
+		"a key that extends a known one": {old: service("", "", ""), changed: service("nameOfGuard: a,", "", ""), doubt: "nameOfGuard"},
+		"a fragment of a service": {
+			old:     "endpointType: a\napiGateway: {resourcePolicy: [" + statement + "]}",
+			changed: "endpointType: a\napiGateway: {resourcePolicy: [" + statement + "], description: a}",
+		},
+		"a variable in a fragment": {
+			old:     "endpointType: a\nresourcePolicy: [" + statement + "]\napiKeys: ${env:A}",
+			changed: "endpointType: a\nresourcePolicy: [" + statement + "]\napiKeys: ${env:A}",
+			doubt:   "${env:A}",
+		},
+		"authorizers beside no methods": {old: guarded("a"), changed: private},
 		"other included resources": {
 			old:     service("", "", "resources: ${file(a.yml)}"),
 			changed: service("", "", "resources: ${file(b.yml)}"),
@@ -328,7 +360,8 @@ func TestAuthorizationsAreAssumedOnlyIfAllAreShown(t *testing.T) {
 		strings.Replace(definition, integration, "x-amazon-apigateway-auth: {type: AWS_IAM}", 1): 1,
 		"{id: a, endpointConfiguration: {}, policy: {Statement: " + statement + "}}":             0,
 
-		service:                  1,
+		service: 1,
+		strings.Replace(service, "provider: {", "provider: {apiGateway: {restApiId: a}, ", 1): 0,
 		service + "plugins: [a]": 0,
 		definition:               1,
 		secured:                  0,
