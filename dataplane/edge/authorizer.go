@@ -135,7 +135,7 @@ func (e *Edge) invokeAuthorizer(
 	function := q.authorizerCallInput(r)
 	function.Tally = e.cfg.Tally.For(r)
 	if q.method.Authorizer.IsCached() {
-		return e.cfg.Backends.InvokeForCache(r.Context(), needed, authorizer.Timeout, function, call)
+		return e.cfg.Backends.InvokeForCache(needed, authorizer.Timeout, function, call)
 	}
 	return e.cfg.Backends.Invoke(needed, authorizer.Timeout, function, call)
 }
@@ -179,6 +179,8 @@ func (e *Edge) callLambdaAuthorizer(q *request, r *http.Request, c *policy.Combi
 		return answer, err
 	}
 	freshness := q.authorizerCacheFreshness()
+	// A request that shared a faulty call would fail without being a hit, and so would its retry.
+	freshness.MustNotShare = len(q.snapshot.Outages().OfFunction(plan.Function)) > 0
 	answer, err := e.authorizers.Of(r.Context(), plan, identity, freshness, ask)
 	// The resource policy can allow a request about which the authorizer's policy is silent.
 	allows := func() bool {

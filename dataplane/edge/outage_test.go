@@ -196,6 +196,11 @@ func TestPreflightLeavesTheFirstRequests(t *testing.T) {
 		if got := serveFrom(e, viaA, r); got.Code == 503 || e.cfg.Tally.Find("", 0).Hits() != 0 {
 			t.Errorf("%v: a preflight got %d, or counts as a hit", o, got.Code)
 		}
+		get := r.Clone(t.Context())
+		get.Method = http.MethodGet
+		if o.GetShare() == 1 && serveFrom(e, viaA, get).Code != 503 {
+			t.Errorf("%v spares a GET with the header of a preflight", o)
+		}
 		r.Header.Del("Access-Control-Request-Method")
 		if o.GetStatus() != 0 && serveFrom(e, viaA, r).Code != 503 {
 			t.Errorf("%v spares an OPTIONS request that is no preflight", o)

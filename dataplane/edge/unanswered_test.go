@@ -22,6 +22,7 @@ import (
 
 	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/outage"
+	"github.com/posternhq/postern/internal/sched"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
@@ -181,13 +182,11 @@ func TestRunningAuthorizerCallsServeTheRetries(t *testing.T) {
 	const users = 25
 	var calls atomic.Int64
 	respond := make(chan struct{})
-	slow := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	slow := allowingServer(t, func(*http.Request) {
 		calls.Add(1)
 		<-respond
-		_, _ = io.WriteString(w, `{"principalId": "a", "policyDocument": `+document("Allow", "")+`}`)
-	}))
-	t.Cleanup(slow.Close)
-	e := guardedBy(t, slow.URL, 300)
+	})
+	e := guardedBy(t, slow, 300)
 	callAll := func(ctx context.Context, want int) (wait func()) {
 		var clients sync.WaitGroup
 		for user := range users {
@@ -220,24 +219,62 @@ func TestRunningAuthorizerCallsServeTheRetries(t *testing.T) {
 	}
 }
 
-// A retry would otherwise share the lost call, and fail after the outage has ended.
-func TestLostAuthorizerCallEndsWithItsClient(t *testing.T) {
-	for _, delay := range []time.Duration{0, time.Hour} {
-		w := forAnyMethod(guarded(newWorld(), "http://127.0.0.1:1", &apigatewayv1.Authorizer{
+// allowingServer is an authorizer's function that calls work, and then allows the request.
+func allowingServer(t *testing.T, work func(*http.Request)) (url string) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		work(r)
+		_, _ = io.WriteString(w, `{"principalId": "a", "policyDocument": `+document("Allow", "")+`}`)
+	}))
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
+// callWithToken returns the status of a request to /pets, unless the edge aborts the request.
+func callWithToken(ctx context.Context, e *running) (status int) {
+	defer func() { _ = recover() }()
+	r := httptest.NewRequestWithContext(ctx, "GET", "https://"+privateHost+"/prod/pets", nil)
+	r.Header.Set("Authorization", "token")
+	return serveFrom(e.Edge, viaA, r).Code
+}
+
+func TestRetryDoesNotShareAFaultyAuthorizerCall(t *testing.T) {
+	for _, delay := range []time.Duration{0, 9 * time.Second, time.Hour} {
+		w := guarded(newWorld(), allowingServer(t, func(*http.Request) {}), &apigatewayv1.Authorizer{
 			Type:                         new("TOKEN"),
 			IdentitySource:               new("method.request.header.Authorization"),
 			AuthorizerResultTtlInSeconds: new(int32(300)),
-		}))
-		w.outages = []*outagev1.Outage{{Function: pets, Share: 1, DelayNanos: int64(delay)}}
+		})
+		w.outages = []*outagev1.Outage{{Function: pets, First: 1, DelayNanos: int64(delay)}}
 		tally := outage.NewTally("", func() outage.List { return w.outages })
 		e := start(t, w, func(cfg *Config) {
 			quiet(cfg)
 			cfg.Tally = tally
-			cfg.OnCall = func(Call) { t.Error("the call has run until its timeout") }
 		})
-		leaver{version: 1, method: "GET"}.abandon(t, e, "pets", http.Header{"Authorization": {"token"}}, func() {
-			poll.Until(t, "the call is hit", func() bool { return tally.Find("", 0).Hits() == 1 })
-		})
+		var hasFirstEnded atomic.Bool
+		go func() {
+			callWithToken(t.Context(), e)
+			hasFirstEnded.Store(true)
+		}()
+		poll.Until(t, "the call is hit", func() bool { return tally.Find("", 0).Hits() == 1 })
+		if got := callWithToken(t.Context(), e); got != http.StatusOK || hasFirstEnded.Load() {
+			t.Errorf("with the delay %v, the retry got %d, or waited for the first call", delay, got)
+		}
+	}
+}
+
+// The emulator in a container image crashes if it gets a call while it still works on an abandoned one.
+func TestContainerKeepsItsTurnAfterItsClientHasLeft(t *testing.T) {
+	ctx, leave := context.WithCancel(t.Context())
+	url := allowingServer(t, func(r *http.Request) {
+		leave()
+		if !sched.Sleep(r.Context(), 100*time.Millisecond) {
+			t.Error("the edge has ended a running call")
+		}
+	})
+	e := guardedBy(t, url+"/invocations", 0)
+	if first, next := callWithToken(ctx, e), callWithToken(t.Context(), e); first == http.StatusOK || next != http.StatusOK {
+		t.Errorf("the client that left got %d, and the next client %d", first, next)
 	}
 }
 

@@ -35,8 +35,6 @@ type Function struct {
 	Tally   *outage.Tally
 	// isProxy is set if the function's result describes an HTTP response.
 	isProxy bool
-	// drawn is the effect of the Outages, if it was drawn before the call.
-	drawn *outage.Effect
 }
 
 func (p *Pool) serveFunction(w http.ResponseWriter, c *Call) (Fault, error) {

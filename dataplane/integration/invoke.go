@@ -25,11 +25,6 @@ func (p *Pool) Invoke(client context.Context, timeout time.Duration, f Function,
 		return lambda.Answer{}, fault, err
 	}
 	defer res.Body.Close()
-	if call.MustNotWait && res.Header.Get(lambda.MustNotWaitHeader) != "" {
-		// Reading the rest keeps the connection open.
-		_, _ = lambda.Read(res)
-		return lambda.Answer{}, Misconfigured, lambda.ErrBusy
-	}
 	answer, err := lambda.Read(res)
 	if err != nil {
 		fault, err = functionFailure(client, ctx, err)
@@ -39,32 +34,18 @@ func (p *Pool) Invoke(client context.Context, timeout time.Duration, f Function,
 
 // InvokeForCache is like Invoke, for a result that serves the client's retry. A call that gets a process at once outlives its
 // client, because ending it would save no work. A call that must wait ends with the context needed, so that a busy function does not
-// work in vain. A call that an outage leaves without a result ends with its client, so that the retry is a call of its own.
-func (p *Pool) InvokeForCache(
-	client, needed context.Context, timeout time.Duration, f Function, call lambda.Call,
-) (lambda.Answer, Fault, error) {
+// work in vain.
+func (p *Pool) InvokeForCache(needed context.Context, timeout time.Duration, f Function, call lambda.Call) (lambda.Answer, Fault, error) {
 	began := time.Now()
-	f.drawn = new(f.drawEffect(call.ARN))
-	if f.drawn.Dropped || f.drawn.Delay >= timeout {
-		return p.Invoke(client, timeout, f, call)
-	}
 	call.MustNotWait = true
-	answer, fault, err := p.Invoke(context.WithoutCancel(client), timeout, f, call)
+	answer, fault, err := p.Invoke(context.WithoutCancel(needed), timeout, f, call)
 	if !errors.Is(err, lambda.ErrBusy) {
 		return answer, fault, err
 	}
 	call.MustNotWait = false
 	// The first attempt has met the outages.
-	f.drawn = &outage.Effect{}
+	f.Outages = nil
 	return p.Invoke(needed, timeout-time.Since(began), f, call)
-}
-
-// drawEffect decides what the outages do to a call, unless that is decided already.
-func (f *Function) drawEffect(arn string) outage.Effect {
-	if f.drawn != nil {
-		return *f.drawn
-	}
-	return f.Outages.OfFunction(arn).Draw(f.Tally)
 }
 
 // functionFailure returns the Fault for an error of reading a function's result.
@@ -85,7 +66,7 @@ func (p *Pool) startInvocation(client, ctx context.Context, f *Function, call la
 	if err != nil {
 		return nil, Misconfigured, err
 	}
-	switch effect := f.drawEffect(call.ARN); {
+	switch effect := f.Outages.OfFunction(call.ARN).Draw(f.Tally); {
 	case !effect.Wait(ctx):
 		fault, _ := failure(client, ctx, ctx.Err())
 		return nil, fault, &OutageError{Fault: effect.Fault}
@@ -109,9 +90,18 @@ func (p *Pool) startInvocation(client, ctx context.Context, f *Function, call la
 		fault, err := failure(client, ctx, err)
 		return nil, fault, err
 	}
+	if at.TakesTurns() {
+		out, endTurn = outliveClient(out, endTurn)
+	}
 	span := tracing.Call(out)
 	f.Trace.send(out)
 	res, err := p.send(p.verified, out)
+	if err == nil && call.MustNotWait && res.Header.Get(lambda.MustNotWaitHeader) != "" {
+		// Reading the rest keeps the connection open.
+		_, _ = lambda.Read(res)
+		_ = res.Body.Close()
+		res, err = nil, lambda.ErrBusy
+	}
 	f.Trace.receive(res)
 	span.Returned(res, err)
 	if err != nil {
@@ -121,6 +111,17 @@ func (p *Pool) startInvocation(client, ctx context.Context, f *Function, call la
 	}
 	res.Body = turnBody{res.Body, endTurn}
 	return res, None, nil
+}
+
+// outliveClient makes a request end only at its timeout, or when its turn ends. A container image keeps working after its caller has
+// left, and crashes if it gets the next call meanwhile.
+func outliveClient(out *http.Request, endTurn func()) (*http.Request, func()) {
+	deadline, _ := out.Context().Deadline()
+	ctx := limit(context.WithoutCancel(out.Context()), time.Until(deadline))
+	return out.WithContext(ctx), func() {
+		ctx.end()
+		endTurn()
+	}
 }
 
 // turnBody is a response body that frees the function's server for the next call when it is closed.

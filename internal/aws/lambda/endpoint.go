@@ -93,11 +93,14 @@ func (e *Endpoints) Find(arn string) (*Endpoint, bool) {
 	return nil, false
 }
 
+// TakesTurns reports whether the server handles only one call at a time.
+func (e *Endpoint) TakesTurns() bool { return e.turn != nil }
+
 // Turn waits until the server can accept another call. Only a server for a single function, such as a
 // container image, needs this, because it handles one event at a time. The caller must call done after it
 // has read the response. If mustNotWait is true, Turn returns ErrBusy instead of waiting.
 func (e *Endpoint) Turn(ctx context.Context, mustNotWait bool) (done func(), err error) {
-	if e.turn == nil {
+	if !e.TakesTurns() {
 		return func() {}, nil
 	}
 	if mustNotWait {
