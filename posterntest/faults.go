@@ -40,7 +40,7 @@ func (c *Cluster) AddFault(ctx context.Context, text string) error {
 	case wanted.Kind == fault.Backend && !c.local.HasRunningEdge():
 		err = errors.New("all edges have stopped, so nothing calls a backend")
 	case wanted.Kind == fault.Backend:
-		c.backends.Add(wanted, 0)
+		c.backends.Add(wanted, 0, false)
 	default:
 		return fmt.Errorf("fault %q: a cluster in one process has only backend, calls, dns and endpoints faults, and outages; "+
 			"use StopLeader or StopEdge, or start separate processes with `postern cluster up`", text)

@@ -31,6 +31,8 @@ type Cluster struct {
 	Patience time.Duration
 	// CountsHits makes List ask the nodes and edges for the hits of the faults that no supervisor holds.
 	CountsHits bool
+	// IsHolder is true for a command that ends its faults before it exits.
+	IsHolder bool
 }
 
 // Active describes an active fault.
@@ -85,6 +87,7 @@ func (c Cluster) Add(ctx context.Context, wanted fault.Fault, lasts time.Duratio
 	}
 	request := fault.Record(wanted)
 	request.DurationMs = lasts.Milliseconds()
+	request.IsHeld = c.IsHolder
 	response, err := c.Admin.SetDnsFault(ctx, request)
 	if err != nil {
 		return Added{}, err

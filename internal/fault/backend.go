@@ -2,8 +2,8 @@ package fault
 
 import "strings"
 
-// RepeatsBackendFault reports whether both faults are the very same backend fault. The later one then replaces the earlier one,
-// and begins without hits. Different faults of one backend act together.
+// RepeatsBackendFault reports whether both faults are the very same backend fault. The later one begins without hits, and
+// replaces the earlier one unless a command holds that. Different faults of one backend act together.
 func (f Fault) RepeatsBackendFault(earlier Fault) bool {
 	return f.Kind == Backend && f.String() == earlier.String()
 }
@@ -57,7 +57,8 @@ func (s *Set) BackendStatus(address string) int {
 	for _, c := range now.counters {
 		isTarget := c.Fault.Address == address || c.Fault.Address == strings.Replace(address, "localhost:", "127.0.0.1:", 1)
 		if c.Fault.Effect == Respond && isTarget && c.Selects(c.rule) {
-			c.Hit()
+			// Each command that holds this fault has a counter of its own.
+			now.counters.hitIf(c.Fault.RepeatsBackendFault)
 			return c.Fault.Status
 		}
 	}

@@ -27,6 +27,8 @@ type localFault struct {
 	Leased
 	// ends is zero if the fault lasts until it is cleared.
 	ends time.Time
+	// isHeld is true if a running command will end the fault, which therefore outlasts its repetitions.
+	isHeld bool
 }
 
 // NewEdge returns the set through which an edge gets the backend faults.
@@ -41,16 +43,18 @@ func (l *Local) NewEdge(name string) *Set {
 }
 
 // Add injects a backend fault for the given time, or until it is cleared if lasts is 0.
-func (l *Local) Add(f Fault, lasts time.Duration) *adminv1.DnsFault {
+func (l *Local) Add(f Fault, lasts time.Duration, isHeld bool) *adminv1.DnsFault {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.added++
-	added := localFault{Leased: Leased{ID: fmt.Sprint(Backend, "/", l.added), Fault: f}}
+	added := localFault{Leased: Leased{ID: fmt.Sprint(Backend, "/", l.added), Fault: f}, isHeld: isHeld}
 	if lasts > 0 {
 		added.ends = time.Now().Add(lasts)
 		time.AfterFunc(lasts, func() { l.Clear(func(id string) bool { return id == added.ID }) })
 	}
-	l.backends = slices.DeleteFunc(l.backends, func(earlier localFault) bool { return f.RepeatsBackendFault(earlier.Fault) })
+	l.backends = slices.DeleteFunc(l.backends, func(earlier localFault) bool {
+		return !earlier.isHeld && f.RepeatsBackendFault(earlier.Fault)
+	})
 	l.backends = append(l.backends, added)
 	l.updateEdges()
 	return l.describe(added)

@@ -14,9 +14,9 @@ func TestLocalBackendFaults(t *testing.T) {
 		var l Local
 		edge := l.NewEdge("edge1")
 		faults := must(t, "backend 127.0.0.1:1 status 503 first 1", "backend 127.0.0.1:1 slow 1s")
-		l.Add(faults[1].Fault, time.Second)
+		l.Add(faults[1].Fault, time.Second, false)
 		for range 2 {
-			l.Add(faults[0].Fault, 0)
+			l.Add(faults[0].Fault, 0, false)
 			if got := l.List(); len(got) != 2 || got[0].GetOutageLeftMs() != 1000 || got[1].GetHits() != 0 {
 				t.Errorf("the list is %v, want two faults without hits", got)
 			}
@@ -52,5 +52,17 @@ func TestNilLocalHasNoFaults(t *testing.T) {
 	edge.ReadOutagesFrom(nil)
 	if edge != nil || l.List() != nil || l.Clear(nil) != nil || l.RecordedHits(Fault{}) != nil {
 		t.Error("a nil Local has an edge, a fault or hits")
+	}
+}
+
+func TestEachHolderOfABackendFaultGetsItsHits(t *testing.T) {
+	var l Local
+	edge := l.NewEdge("edge1")
+	for range 2 {
+		l.Add(must(t, "backend 127.0.0.1:1 status 503")[0].Fault, 0, true)
+		edge.BackendStatus("127.0.0.1:1")
+	}
+	if listed := l.List(); len(listed) != 2 || listed[0].GetHits() != 2 || listed[1].GetHits() != 1 {
+		t.Errorf("got %v, want two hits and one hit", listed)
 	}
 }

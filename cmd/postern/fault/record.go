@@ -34,7 +34,7 @@ func (c *addCmd) record(
 	if c.For != nil {
 		held.Left = *c.For
 	}
-	added, err := faults.Cluster{Admin: client}.Add(ctx, wanted, held.Left)
+	added, err := faults.Cluster{Admin: client, IsHolder: held.Renewed}.Add(ctx, wanted, held.Left)
 	if err != nil {
 		return supervision.Added{}, nil, err
 	}

@@ -3,6 +3,7 @@ package fault
 import (
 	"context"
 	"encoding/json"
+	"os"
 	"strings"
 	"testing"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/posternhq/postern/deploy/local"
 	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/deploy/setup"
+	"github.com/posternhq/postern/internal/fault"
 )
 
 // onCluster runs commands against a cluster that `postern cluster` has not started.
@@ -19,6 +21,7 @@ func onCluster(t *testing.T) func(args ...string) (stdout, stderr string, code c
 	const free = "127.0.0.1:0"
 	cluster, err := local.New(local.Config{
 		Nodes: 1, Edges: 1, Data: t.TempDir(), API: free, GRPC: free, Admin: free, DNS: free, Proxy: free, DefaultProfile: "fast",
+		Faults: &fault.Local{},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -99,5 +102,31 @@ func TestIsAt(t *testing.T) {
 		if got := c.isAt(state); got != want {
 			t.Errorf("isAt with API %q = %v, want %v", text, got, want)
 		}
+	}
+}
+
+func TestCommandKeepsItsBackendFault(t *testing.T) {
+	postern := onCluster(t)
+	add := strings.Fields("add backend 127.0.0.1:9 status 503")
+	c := addCmd{}
+	c.API = []string{os.Getenv("POSTERN_API")}
+	client, closeConn, err := c.control()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer closeConn()
+	wanted, _ := fault.Parse(strings.Join(add[1:], " "))
+	_, held, err := c.record(t.Context(), &cli.Globals{}, client, wanted)
+	if err != nil {
+		t.Fatal(err)
+	}
+	last, err := held.during(t.Context(), func(context.Context) error {
+		if _, stderr, code := postern(append(add, "--for", "1h")...); code != cli.ExitDid {
+			t.Error(stderr)
+		}
+		return nil
+	})
+	if err != nil || last.EndedBy != "" {
+		t.Errorf("another command has ended the fault: %+v, %v", last, err)
 	}
 }

@@ -28,7 +28,8 @@ func (a *server) setOutage(ctx context.Context, req *adminv1.SetDnsFaultRequest)
 		return nil, apierr.Unsupported("%s: a backend fault needs `postern dev` or `postern cluster up`; "+
 			"the faults api, target and function work on every cluster", f)
 	case f.Kind == fault.Backend:
-		return &adminv1.SetDnsFaultResponse{Fault: a.cfg.LocalFaults.Add(f, time.Duration(req.GetDurationMs())*time.Millisecond)}, nil
+		lasts := time.Duration(req.GetDurationMs()) * time.Millisecond
+		return &adminv1.SetDnsFaultResponse{Fault: a.cfg.LocalFaults.Add(f, lasts, req.GetIsHeld())}, nil
 	case !f.IsOutage():
 		return nil, apierr.BadRequest("The fault %q is not an outage", f)
 	}

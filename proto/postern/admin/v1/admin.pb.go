@@ -3081,7 +3081,9 @@ type SetDnsFaultRequest struct {
 	// On the DNS clock; 0 means until cleared.
 	DurationMs int64 `protobuf:"varint,6,opt,name=duration_ms,json=durationMs,proto3" json:"duration_ms,omitempty"`
 	// An outage in the syntax of `postern fault add`, instead of a fault of DNS. Its duration is on the wall clock.
-	Outage        string `protobuf:"bytes,7,opt,name=outage,proto3" json:"outage,omitempty"`
+	Outage string `protobuf:"bytes,7,opt,name=outage,proto3" json:"outage,omitempty"`
+	// Whether a running command will end this backend fault. Adding the very same fault again then leaves it in force.
+	IsHeld        bool `protobuf:"varint,8,opt,name=is_held,json=isHeld,proto3" json:"is_held,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3163,6 +3165,13 @@ func (x *SetDnsFaultRequest) GetOutage() string {
 		return x.Outage
 	}
 	return ""
+}
+
+func (x *SetDnsFaultRequest) GetIsHeld() bool {
+	if x != nil {
+		return x.IsHeld
+	}
+	return false
 }
 
 type SetDnsFaultResponse struct {
@@ -9109,7 +9118,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	" \x01(\x03R\foutageLeftMs\x12\x17\n" +
 	"\x04hits\x18\v \x01(\x03H\x00R\x04hits\x88\x01\x01\x12'\n" +
 	"\x0fhits_incomplete\x18\f \x01(\bR\x0ehitsIncompleteB\a\n" +
-	"\x05_hits\"\xb6\x01\n" +
+	"\x05_hits\"\xcf\x01\n" +
 	"\x12SetDnsFaultRequest\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -9118,7 +9127,8 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x06lag_ms\x18\x05 \x01(\x03R\x05lagMs\x12\x1f\n" +
 	"\vduration_ms\x18\x06 \x01(\x03R\n" +
 	"durationMs\x12\x16\n" +
-	"\x06outage\x18\a \x01(\tR\x06outage\"\xc2\x01\n" +
+	"\x06outage\x18\a \x01(\tR\x06outage\x12\x17\n" +
+	"\ais_held\x18\b \x01(\bR\x06isHeld\"\xc2\x01\n" +
 	"\x13SetDnsFaultResponse\x120\n" +
 	"\x05fault\x18\x01 \x01(\v2\x1a.postern.admin.v1.DnsFaultR\x05fault\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12+\n" +
