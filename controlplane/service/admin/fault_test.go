@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -126,5 +127,24 @@ func TestCustomProfile(t *testing.T) {
 	built := ok(l.UpdateSettings(l.Ctx(), &adminv1.UpdateSettingsRequest{Settings: &adminv1.Settings{DnsProfile: proto.String("fast")}}))
 	if built.GetSettings().GetCustomDnsProfile() != nil {
 		t.Errorf("a built-in profile with content: %v", built)
+	}
+}
+
+// supervisorFunc is a supervisor without faults, which calls the function for each command.
+type supervisorFunc func()
+
+func (f supervisorFunc) Call(context.Context, string, string, any, any) error {
+	f()
+	return nil
+}
+
+func TestResetEndsFaultsBeforeTheirResources(t *testing.T) {
+	l := newLab(t)
+	ok(l.SetDnsFault(l.Ctx(), &adminv1.SetDnsFaultRequest{Kind: "dns-down"}))
+	var seen string
+	l.AdminServer.(*server).cfg.Supervisor = supervisorFunc(func() { seen = l.faults() })
+	ok(l.Reset(l.Ctx(), &adminv1.ResetRequest{}))
+	if seen != "dns-down" || l.faults() != "" {
+		t.Errorf("the supervisor saw %q, and %q is left", seen, l.faults())
 	}
 }
