@@ -53,7 +53,8 @@ func (c *Cluster) AddFault(ctx context.Context, text string) error {
 
 // FaultHits returns how many requests, calls or queries the active fault with this text has affected. A request counts before
 // its client gets the response. FaultHits returns an error if the fault is not active, or if the exact number is unknown, as
-// for an outage that drops whole connections, or if an edge has stopped since the fault began.
+// for an outage that drops whole connections, or if an edge has stopped since the fault began. The hits of calls and
+// function faults are also unknown while a node is stopped.
 func (c *Cluster) FaultHits(ctx context.Context, text string) (int, error) {
 	wanted, err := fault.Parse(text)
 	if err != nil {

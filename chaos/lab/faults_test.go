@@ -90,9 +90,12 @@ func TestOnlyARollbackMayEndAFault(t *testing.T) {
 func TestRunReplacesItsOwnFault(t *testing.T) {
 	l, _ := newLab(supervision.Held{EndedBy: supervision.ReplacedBy("api a slow 1s")})
 	other := inject(t, l, "api b status 503", 0)
-	first := inject(t, l, "api a status 503", 0)
+	first := inject(t, l, "api a status 503", time.Hour)
 	inject(t, l, "api a slow 1s", 0)
+	second := l.activeFaults["api a slow 1s"]
+	inject(t, l, "api a slow 2s", 0)
 	<-first.done
+	<-second.done
 	if first.err != nil || first.injection.Replacement() == nil || other.injection.Replacement() != nil {
 		t.Errorf("got %v, and the replacements %v and %v", first.err, first.injection.Replacement(), other.injection.Replacement())
 	}

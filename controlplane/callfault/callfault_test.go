@@ -56,6 +56,8 @@ func TestQuotas(t *testing.T) {
 func TestSelectedCalls(t *testing.T) {
 	user, load := callOf("CreateApiKey"), callOf("CreateApiKey")
 	load.IsLoad = true
+	besideProgram := load
+	besideProgram.IsUncounted = true
 	for _, c := range []struct {
 		fault       string
 		call        Call
@@ -71,6 +73,7 @@ func TestSelectedCalls(t *testing.T) {
 		{"calls all throttle", load, 1000, 1000},
 		{"calls all throttle first 2", load, 0, 0},
 		{"calls all quotas", load, 0, 0},
+		{"calls all throttle", besideProgram, 0, 0},
 	} {
 		in, _ := injectorOf(t, c.fault)
 		for range 1000 {

@@ -200,7 +200,9 @@ func (f Fault) IsOnClientLink() bool {
 
 // HitsAnyClient reports whether the fault's hits cannot tell a user's program from the built-in load, because a packet does not say
 // who has sent it.
-func (f Fault) HitsAnyClient() bool { return f.Kind == DNS && !f.Has(DelaysChanges) || f.IsOnClientLink() }
+func (f Fault) HitsAnyClient() bool {
+	return f.Kind == DNS && !f.Has(DelaysChanges) || f.IsOnClientLink()
+}
 
 // ActsOnRequests reports whether the fault has its full effect on the first request that meets it. All other
 // faults need time, because the cluster must notice them and react.
@@ -213,7 +215,7 @@ func (f Fault) WhyNoHits() string {
 	}
 	if f.IsPartial() && f.ActsOnRequests() && f.First == 0 && f.form().harm != Harmless {
 		return "it affects only a share, and may have missed all your requests by chance; " +
-			"to get hits, lengthen it, as with --for, send more requests, or raise the percentage. Otherwise, " + f.form().noHits
+			"to get hits, lengthen it, as with `chaos run --for`, send more requests, or raise the percentage. Otherwise, " + f.form().noHits
 	}
 	if f.First > 0 && f.IsOutage() && f.Kind != Calls {
 		return noRequest + "; first N spares the built-in load and health checks"

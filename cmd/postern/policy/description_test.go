@@ -355,6 +355,7 @@ func TestAuthorizationsAreAssumedOnlyIfAllAreShown(t *testing.T) {
 	const integration = "x-amazon-apigateway-integration: {uri: a}"
 	const definition = "openapi: 3.0.1\npaths: {/a: {get: {" + integration + "}}}\nx-amazon-apigateway-policy: {Statement: " + statement + "}\n"
 	const secured = definition + "security: [a: []]\n"
+	const scheme = secured + "components: {securitySchemes: {a: {type: apiKey, "
 	open := must(parsePolicy("open", []byte(definition), policy.Parse))
 	for text, want := range map[string]int{
 		strings.Replace(definition, integration, "x-amazon-apigateway-auth: {type: AWS_IAM}", 1): 1,
@@ -365,9 +366,11 @@ func TestAuthorizationsAreAssumedOnlyIfAllAreShown(t *testing.T) {
 		service + "plugins: [a]": 0,
 		definition:               1,
 		secured:                  0,
-		strings.Replace(definition, "uri: a", "uri: [!Sub a ]", 1):                                                    0,
-		strings.Replace(definition, integration, "", 1):                                                               0,
-		secured + "components: {securitySchemes: {a: {type: apiKey, name: A, x-amazon-apigateway-authtype: custom}}}": 0,
+		strings.Replace(definition, "uri: a", "uri: [!Sub a ]", 1):    0,
+		strings.Replace(definition, integration, "", 1):               0,
+		scheme + "name: A, x-amazon-apigateway-authtype: custom}}}":   0,
+		scheme + "name: A, x-amazon-apigateway-authtype: awsSigv4}}}": 1,
+		scheme + "name: x-api-key}}}":                                 1,
 	} {
 		file := must(parsePolicy("file", []byte(text), policy.Parse))
 		if got := compareSurroundings(file, file, false); len(got.authorizations) != want || len(got.doubts) > 0 {
