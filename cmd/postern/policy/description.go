@@ -11,6 +11,7 @@ import (
 	"github.com/posternhq/postern/controlplane/service/apigateway/openapi"
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/internal/file/document"
+	"github.com/posternhq/postern/internal/pattern"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -41,6 +42,8 @@ type description struct {
 	hasMethods bool
 	// isPartial is true if the API may have methods or authorizers from elsewhere, such as another service, a plugin or a template.
 	isPartial bool
+	// hidesGuards is true if a method may only seem to be open. An open method that takes over its requests is then no equal.
+	hidesGuards bool
 	// overrides is the canonical text of the CloudFormation resources that add to the API, or replace a part of it.
 	overrides string
 }
@@ -80,6 +83,7 @@ func describeDefinition(root *document.Value) description {
 			d.uncompared["the security of "+method] = strings.Join(requirements, ",")
 			d.isPartial = true
 		}
+		d.hidesGuards = d.isPartial
 		if len(api.Errors) == 0 {
 			return d
 		}
@@ -95,6 +99,19 @@ func describeDefinition(root *document.Value) description {
 		d.unread = cmp.Or(d.unread, problem)
 	}
 	return d
+}
+
+var parameterName = pattern.Lazy(`\{[^/+}]*`)
+
+// routes lists the verb and the path of each method, without the names of the parameters.
+func (d description) routes() (routes []string) {
+	for _, resource := range d.content.GetResources() {
+		for verb := range resource.GetResourceMethods() {
+			routes = append(routes, verb+" "+parameterName().ReplaceAllString(resource.GetPath(), "{"))
+		}
+	}
+	slices.Sort(routes)
+	return slices.Compact(routes)
 }
 
 // isCompletedByTemplate reports whether a definition cannot be deployed as it is, because it calls functions of CloudFormation or has

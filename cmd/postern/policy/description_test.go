@@ -36,6 +36,11 @@ func TestSurroundings(t *testing.T) {
 	const twins = "{a: {handler: bootstrap, package: {artifact: a}}, b: {handler: bootstrap, package: {artifact: b}}, f:"
 	const typeOfStage = `stage: dev, endpointType: "${self:custom.${self:provider.stage}}",`
 	associated := strings.Replace(private, "[PRIVATE]", "[PRIVATE], vpcEndpointIds: [vpce-1]", 1)
+	hiddenGuard := strings.Replace(definition("security: [{a: []}]", ""), "/a:", "'/{id}':", 1)
+	overriddenGuard := strings.Replace(service("", "", "resources: {extensions: {ApiGatewayMethodIdVarGet: {}}}"), "path: a", "path: '{id}'", 1)
+	endpointOf := func(name string) string {
+		return "resources: {Resources: {A: {Type: AWS::EC2::VPCEndpoint, Properties: {ServiceName: " + name + "}}}}"
+	}
 	const secondEvent = "}}, {http: {method: put, path: a, "
 	for name, c := range map[string]struct{ old, changed, access, doubt string }{
 		"the default type": {old: service("", "", ""), changed: service("endpointType: edge,", "", "")},
@@ -305,6 +310,41 @@ func TestSurroundings(t *testing.T) {
 			doubt:   "${env:A}",
 		},
 		"authorizers beside no methods": {old: guarded("a"), changed: private},
+		"an open method beside a hidden guard": {
+			old:     hiddenGuard,
+			changed: strings.Replace(hiddenGuard, "paths: {", "paths: {/b: {get: {}}, ", 1),
+			doubt:   "different methods",
+		},
+		"a template and its export": {old: definition("", ""), changed: definition("x-amazon-apigateway-integration: {uri: a}", "")},
+		"an open method beside an overridden guard": {
+			old:     overriddenGuard,
+			changed: strings.Replace(overriddenGuard, "events: [", "events: [{http: GET b}, ", 1),
+			doubt:   "different methods",
+		},
+		"a renamed parameter beside an overridden guard": {
+			old: overriddenGuard, changed: strings.Replace(overriddenGuard, "{id}", "{name}", 1),
+		},
+		"a fallback in double quotes": {
+			old:     service(`endpointType: '${opt:type, "PRIVATE"}',`, "", ""),
+			changed: service(`endpointType: '${opt:type, "REGIONAL"}',`, "", ""),
+			doubt:   "${opt:type}",
+		},
+		"another alias of an authorizer": {
+			old:     service("", "authorizer: {name: a, arn: !Sub '${FLambdaFunction.Arn}:live' }", ""),
+			changed: service("", "authorizer: {name: a, arn: !Sub '${FLambdaFunction.Arn}:test' }", ""),
+			access:  "has changed",
+		},
+		"the ARN of an authorizer's function": {
+			old: service("", "authorizer: f", ""), changed: service("", "authorizer: {name: f, arn: !GetAtt FLambdaFunction.Arn }", ""),
+		},
+		"an endpoint of another service": {old: service("", "", ""), changed: service("", "", endpointOf("com.amazonaws.a.s3"))},
+		"an endpoint of APIs": {
+			old: service("", "", ""), changed: service("", "", endpointOf("com.amazonaws.a.execute-api")), doubt: "under resources",
+		},
+		"an endpoint of any service": {old: service("", "", ""), changed: service("", "", endpointOf("!Ref a ")), doubt: "under resources"},
+		"an included name": {
+			old: service("", "", ""), changed: strings.Replace(service("", "", ""), "service: a", "service: ${file(a):name}", 1),
+		},
 		"other included resources": {
 			old:     service("", "", "resources: ${file(a.yml)}"),
 			changed: service("", "", "resources: ${file(b.yml)}"),
@@ -363,6 +403,8 @@ func TestAuthorizationsAreAssumedOnlyIfAllAreShown(t *testing.T) {
 
 		service: 1,
 		strings.Replace(service, "provider: {", "provider: {apiGateway: {restApiId: a}, ", 1): 0,
+		service + "resources: {Outputs: {A: {Value: !Ref ApiGatewayRestApi }}}":               0,
+		service + "resources: {Outputs: {A: {Value: !Ref Table }}}":                           1,
 		service + "plugins: [a]": 0,
 		definition:               1,
 		secured:                  0,

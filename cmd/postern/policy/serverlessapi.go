@@ -57,7 +57,7 @@ func describeServerless(root *document.Value) description {
 		keys:         map[string]string{},
 		content:      r.content,
 		hasMethods:   root.Get("functions") != nil || root.Get("service") != nil,
-		isPartial:    gateway.Get("restApiId") != nil || root.Get("plugins") != nil,
+		isPartial:    gateway.Get("restApiId") != nil || root.Get("plugins") != nil || r.sharesAPI(),
 	}
 	for _, authorizer := range r.content.GetAuthorizers() {
 		d.followVariables("the authorizer "+authorizer.GetName(), authorizer.GetAuthorizerUri())
@@ -66,6 +66,7 @@ func describeServerless(root *document.Value) description {
 	r.readKeys(d.keys, cmp.Or(gateway.Get("apiKeys"), provider.Get("apiKeys")), "")
 	var overrides []string
 	for _, f := range r.overrides() {
+		d.hidesGuards = d.hidesGuards || strings.HasPrefix(f.Key, "ApiGatewayMethod")
 		d.requireValues(f.Key, f.Value)
 		text := expanded(root, f.Value.Canonical())
 		overrides = append(overrides, f.Key+":"+text+r.code[generatedFunctionIn(text)])
@@ -73,6 +74,14 @@ func describeServerless(root *document.Value) description {
 	slices.Sort(overrides)
 	d.overrides = strings.Join(overrides, ",")
 	return d
+}
+
+// sharesAPI reports whether an output or a parameter publishes the ID of the API, so that other services can add methods.
+func (r *serverlessReader) sharesAPI() bool {
+	namesAPI := func(v *document.Value) bool { return r.text(v.Get("Value")) == `{"Ref":"ApiGatewayRestApi"}` }
+	return slices.ContainsFunc(r.entries(r.root.Get("resources")), func(part document.Field) bool {
+		return containsValue(resolved(r.root, part.Value), namesAPI)
+	})
 }
 
 // settings returns the table for the file, which may contain only the part below provider.
@@ -104,7 +113,10 @@ func (r *serverlessReader) overrides() []document.Field {
 			return !strings.Contains(f.Key, "ApiGateway")
 		case "AWS::ApiGateway::GatewayResponse", "AWS::ApiGateway::Model", "AWS::ApiGateway::RequestValidator":
 			return true
-		case "AWS::EC2::VPCEndpoint", "AWS::ApiGatewayV2::ApiMapping":
+		case "AWS::EC2::VPCEndpoint":
+			service := r.text(resolved(r.root, f.Value).Get("Properties").Get("ServiceName"))
+			return strings.Contains(service, "com.amazonaws.") && !strings.Contains(service, "execute-api")
+		case "AWS::ApiGatewayV2::ApiMapping":
 			return false
 		default:
 			return !strings.HasPrefix(kind, "AWS::ApiGateway::") && !strings.HasPrefix(kind, "AWS::WAF")
@@ -184,7 +196,7 @@ func (r *serverlessReader) authorize(method *apigatewayv1.Method, v *document.Va
 	authorizer := &apigatewayv1.Authorizer{
 		Name:                         new(cmp.Or(r.text(v.Get("name")), target)),
 		Type:                         new(cmp.Or(kind, "TOKEN")),
-		AuthorizerUri:                new(cmp.Or(r.code[target], r.code[generatedFunctionIn(target)], target)),
+		AuthorizerUri:                new(r.identifyFunction(target)),
 		IdentitySource:               new(r.text(v.Get("identitySource"))),
 		IdentityValidationExpression: new(r.text(v.Get("identityValidationExpression"))),
 	}
@@ -199,6 +211,16 @@ func (r *serverlessReader) authorize(method *apigatewayv1.Method, v *document.Va
 	method.AuthorizerId = authorizer.Name
 	method.AuthorizationScopes = &awsv1.StringList{Values: textsOf(r.root, v.Get("scopes"))}
 	r.content.Authorizers = append(r.content.Authorizers, authorizer)
+}
+
+// identifyFunction returns a text that changes if the target of an authorizer runs other code.
+func (r *serverlessReader) identifyFunction(target string) string {
+	code := r.code[generatedFunctionIn(target)]
+	if code != "" && strings.HasPrefix(target, `{"GetAtt":`) {
+		return code
+	}
+	// Any other expression may add an alias, or name the function of another stack.
+	return cmp.Or(r.code[target], code+target)
 }
 
 // noteConflicts records the authorizers that several events define differently under one name. Some versions of the framework merge

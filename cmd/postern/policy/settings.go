@@ -161,6 +161,7 @@ var serverlessSettings = []setting{
 		{names: "Outputs Description Metadata AWSTemplateFormatVersion", role: describes},
 	}},
 	{names: "custom params stages useDotenv x-*", role: isOnlyReferredTo},
+	{names: "service", role: describes},
 	{names: "layers", role: runsBackend},
 	{names: "org app frameworkVersion package build projectDir configValidationMode variablesResolutionMode", role: controlsTool},
 	{names: "deprecationNotificationMode disabledDeprecations", role: controlsTool},

@@ -55,6 +55,9 @@ func compareSurroundings(oldFile, newFile policyFile, isKindGiven bool) (s surro
 	}
 	if old.hasMethods && changed.hasMethods {
 		s.compared = append(s.compared, "the methods' authorization")
+		if (old.hidesGuards || changed.hidesGuards) && !slices.Equal(old.routes(), changed.routes()) {
+			s.doubts = append(s.doubts, "The files have different methods, and may not show each method's authorization; "+fromExport+".")
+		}
 		if !isAlike && len(old.content.GetAuthorizers())+len(changed.content.GetAuthorizers()) > 0 {
 			s.doubts = append(s.doubts, "Authorizers are not compared between files of different formats; "+fromExport+".")
 		}

@@ -18,7 +18,7 @@ var commandVariable = pattern.Lazy(`^\$\{\s*(opt|sls|aws):[^$]*$`)
 var fileVariable = pattern.Lazy(`(\$\{|,)\s*file\([^}"]{0,100}\}?`)
 
 // anyVariable is like serverlessVariable, but also matches the sources that plugins add, and so the variables of IAM policies too.
-var anyVariable = pattern.Lazy(`\$\{\s*(ssm\.|cf\.|\w+\(|\w+:[^:])[^}"]{0,100}\}?`)
+var anyVariable = pattern.Lazy(`\$\{\s*(ssm\.|cf\.|\w+\(|\w+:[^:])[^}]{0,100}\}?`)
 
 // referenceStart matches the fixed start of a reference to the same file, and the dollar sign of a variable that continues it.
 var referenceStart = pattern.Lazy(`[{,]\s*(self|param):([\w.-]*)(\$?)`)
