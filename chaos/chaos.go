@@ -222,8 +222,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	defer ask(nil)
 	stop := shown.start(ctx, ask)
 	defer stop()
-	cluster.HasProgram = cfg.Experiment.Client != nil
-	cluster.HasRollbacks = len(cfg.Experiment.Rollbacks) > 0
+	cluster.HasProgram = cfg.Experiment.JudgesOwnRequests() || cfg.Judged.JudgeThresholds != nil
 	s := clusterUnderTest{Lab: cluster, Observer: observer, network: network}
 	edgeRecord := record
 	var atEdges usertraffic.Collector
@@ -278,14 +277,15 @@ func runOnProcesses(ctx, asked context.Context, cfg Config, s clusterUnderTest, 
 	session := Session{
 		Observer: s.Observer,
 		Steps: runner.Config{
-			Experiment:  cfg.Experiment,
-			Variables:   cfg.Variables,
-			Cluster:     s,
-			Observer:    s,
-			Watch:       cfg.Watch,
-			Changed:     shown.setJournal,
-			Inside:      s.VPCAccess(cfg.Binary),
-			Environment: s.Environment(cfg.Binary),
+			Experiment:   cfg.Experiment,
+			Variables:    cfg.Variables,
+			Cluster:      s,
+			Observer:     s,
+			Watch:        cfg.Watch,
+			Changed:      shown.setJournal,
+			BeginCleanUp: s.BeginCleanUp,
+			Inside:       s.VPCAccess(cfg.Binary),
+			Environment:  s.Environment(cfg.Binary),
 			WatchTraffic: func(ctx context.Context) func() {
 				startOutageWatch(ctx)
 				return s.startRecordingUserTraffic(ctx, cfg.Experiment)

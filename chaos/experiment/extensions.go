@@ -178,6 +178,30 @@ func (e *Experiment) Activities() []*Activity {
 	return out
 }
 
+// CountCheckedSteps returns the number of the method's steps up to the last check. The later steps can only clean up.
+func (e *Experiment) CountCheckedSteps() (count int) {
+	if e.Hypothesis != nil || e.Client != nil {
+		return len(e.Method)
+	}
+	for i, a := range e.Method {
+		switch {
+		case a.Tolerance == nil:
+		case a.Background:
+			return len(e.Method)
+		default:
+			count = i + 1
+		}
+	}
+	return count
+}
+
+// JudgesOwnRequests reports whether the experiment has a client, or a probe of the user's requests.
+func (e *Experiment) JudgesOwnRequests() bool {
+	return e.Client != nil || slices.ContainsFunc(e.Activities(), func(a *Activity) bool {
+		return a.Provider.Postern != nil && a.Provider.Postern.Calls == calls.Own
+	})
+}
+
 // HasOwnClients reports whether the experiment runs a program or sends a request, or has a probe of the user's requests.
 func (e *Experiment) HasOwnClients() bool {
 	return len(e.Programs) > 0 || e.Client != nil || slices.ContainsFunc(e.Activities(), func(a *Activity) bool {

@@ -42,8 +42,10 @@ type activeFault struct {
 	metTraffic func() bool
 	// hasSuccessor is true once this run has begun to inject a fault that replaces this one.
 	hasSuccessor atomic.Bool
-	done         chan struct{}
-	stop         context.CancelFunc
+	// hasOutlastedChecks is true if the fault was in force when the run began to clean up.
+	hasOutlastedChecks atomic.Bool
+	done               chan struct{}
+	stop               context.CancelFunc
 	// err is valid once done is closed.
 	err error
 }
@@ -207,9 +209,9 @@ func (l *Lab) renewUntilEnd(ctx context.Context, id string, h *activeFault) {
 		h.err = fmt.Errorf("the fault %q disappeared early: either somebody cleared it, or this machine was too busy to renew it", h.injection.Fault)
 	}
 	for _, f := range cleared.Cleared {
-		isCleanUp := l.HasRollbacks && f.EndedBy == supervision.Removed
+		isCleanUp := h.hasOutlastedChecks.Load() && f.EndedBy == supervision.Removed
 		if f.EndedBy != "" && !isCleanUp && !h.hasSuccessor.Load() {
-			h.err = fmt.Errorf("the fault %q disappeared early: it was %s", f.Fault, f.EndedBy)
+			h.err = fmt.Errorf("the fault %q disappeared early: it was %s; clean up only in the rollbacks", f.Fault, f.EndedBy)
 		}
 	}
 	// After an error, the supervisor may already have ended the fault because this process did not renew it in time.
@@ -288,6 +290,27 @@ func (l *Lab) restartAfterPowerFailure(ctx context.Context, h *activeFault) (fai
 	}
 	_, err = l.client.Apply(ctx, supervision.Restart, off...)
 	return failures, err
+}
+
+// BeginCleanUp lets the experiment end the faults that are still in force, by deleting an API or by a reset.
+func (l *Lab) BeginCleanUp(ctx context.Context) {
+	l.mu.Lock()
+	removable := maps.Clone(l.activeFaults)
+	l.mu.Unlock()
+	maps.DeleteFunc(removable, func(_ string, h *activeFault) bool {
+		return !h.injection.Fault.Recorded() && h.injection.Fault.Kind != fault.Backend
+	})
+	if len(removable) == 0 {
+		return
+	}
+	// After an error, no fault is excused.
+	listed, _ := l.client.ListFaults(ctx)
+	for _, h := range removable {
+		// The list shows only the newest of several identical faults, so their IDs cannot be compared.
+		if slices.ContainsFunc(listed, func(f supervision.Held) bool { return f.Fault.String() == h.injection.Fault.String() }) {
+			h.hasOutlastedChecks.Store(true)
+		}
+	}
 }
 
 // EndAllFaults implements runner.Cluster. It also restarts killed processes and resumes paused ones.

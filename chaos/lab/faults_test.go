@@ -13,12 +13,17 @@ import (
 )
 
 // endingSupervisor accepts every fault, and reports the same end for each of them.
-type endingSupervisor struct{ end supervision.Held }
+type endingSupervisor struct {
+	end    supervision.Held
+	listed []supervision.Held
+}
 
 func (s endingSupervisor) Call(_ context.Context, method, _ string, in, out any) error {
 	switch method {
 	case http.MethodPost:
 		out.(*supervision.Added).Fault.ID = in.(supervision.Wanted).Fault.String()
+	case http.MethodGet:
+		out.(*struct{ Faults []supervision.Held }).Faults = s.listed
 	case http.MethodDelete:
 		out.(*supervision.Cleared).Cleared = []supervision.Held{s.end}
 	}
@@ -26,14 +31,14 @@ func (s endingSupervisor) Call(_ context.Context, method, _ string, in, out any)
 }
 
 // newLab returns a Lab of an endingSupervisor. The Lab sends the hits of each fault to the channel.
-func newLab(end supervision.Held) (*Lab, <-chan string) {
+func newLab(end supervision.Held, listed ...supervision.Held) (*Lab, <-chan string) {
 	hits := make(chan string, 10)
 	recorder := history.New(nil, time.Now, func(line history.Line) {
 		if line.Kind == history.Hits {
 			hits <- line.Value
 		}
 	})
-	client := &processes.Client{Client: supervision.Client{Caller: endingSupervisor{end}}}
+	client := &processes.Client{Client: supervision.Client{Caller: endingSupervisor{end, listed}}}
 	return &Lab{
 		client:       client,
 		recorder:     recorder,
@@ -67,19 +72,23 @@ func TestHealthChecksAreNoEvidenceAboutAProgram(t *testing.T) {
 	}
 }
 
-func TestOnlyARollbackMayEndAFault(t *testing.T) {
+func TestOnlyTheCleanUpMayEndAFault(t *testing.T) {
+	const status, backend = "api all status 503", "backend 127.0.0.1:9 refuse"
 	for _, c := range []struct {
-		endedBy             string
-		hasRollbacks, fails bool
+		injected, listed, endedBy string
+		fails                     bool
 	}{
-		{"", false, false},
-		{supervision.Removed, false, true},
-		{supervision.Removed, true, false},
-		{supervision.ReplacedBy("api all down"), true, true},
+		{status, backend, "", false},
+		{status, backend, supervision.Removed, true},
+		{status, status, supervision.Removed, false},
+		{backend, backend, supervision.Removed, false},
+		{status, status, supervision.ReplacedBy("api all down"), true},
 	} {
-		l, _ := newLab(supervision.Held{EndedBy: c.endedBy})
-		l.HasRollbacks = c.hasRollbacks
-		active := inject(t, l, "api all status 503", time.Nanosecond)
+		listed, _ := fault.Parse(c.listed)
+		l, _ := newLab(supervision.Held{EndedBy: c.endedBy}, supervision.Held{Fault: listed})
+		active := inject(t, l, c.injected, 0)
+		l.BeginCleanUp(t.Context())
+		active.stop()
 		<-active.done
 		if (active.err != nil) != c.fails {
 			t.Errorf("%+v: got %v", c, active.err)

@@ -35,10 +35,8 @@ type Lab struct {
 	FollowOutage func(context.Context, fault.Fault) (finish func() (met bool))
 	// HasLoad is true if the built-in load runs. The edges cannot tell its hits in a lost zone or region from the user's.
 	HasLoad bool
-	// HasProgram is true if the run judges the user's program, about which a failed health check says nothing.
+	// HasProgram is true if the run judges the user's requests, about which a failed health check says nothing.
 	HasProgram bool
-	// HasRollbacks is true if the experiment may end its own faults when it cleans up, by deleting an API or by a reset.
-	HasRollbacks bool
 
 	client   *processes.Client
 	recorder *history.Recorder

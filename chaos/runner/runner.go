@@ -64,6 +64,8 @@ type Config struct {
 	MeasureRecovery func(ctx context.Context, bound time.Duration) (time.Duration, error)
 	// AwaitRecovery, if set, waits until restarted processes are ready. It does not wait while a fault is in force.
 	AwaitRecovery func(ctx context.Context) error
+	// BeginCleanUp, if set, is called before the rollbacks, and before the steps of the method that no check follows.
+	BeginCleanUp func(ctx context.Context)
 	// Environment is the environment of programs. If it is nil, they inherit this process's environment.
 	Environment []string
 	// Inside is used by activities that run in a VPC.
@@ -260,7 +262,8 @@ func (r *execution) runPhases(ctx context.Context) {
 		clean, cancel = context.WithTimeout(clean, cleanupTimeout)
 	}
 	defer cancel()
-	if r.shouldRollBack(started, inHurry) {
+	if len(e.Rollbacks) > 0 && r.shouldRollBack(started, inHurry) {
+		r.beginCleanUp(clean)
 		for _, a := range e.Rollbacks {
 			step := r.runStep(clean, PhaseRollbacks, a)
 			r.updateJournal(func(j *Journal) { j.Rollbacks = append(j.Rollbacks, step) })
@@ -288,6 +291,12 @@ func (r *execution) runPhases(ctx context.Context) {
 			j.SteadyStates.Recovered = recovered
 			j.Deviated = j.Deviated || recovered.Deviated()
 		})
+	}
+}
+
+func (r *execution) beginCleanUp(ctx context.Context) {
+	if r.cfg.BeginCleanUp != nil {
+		r.cfg.BeginCleanUp(ctx)
 	}
 }
 
@@ -422,9 +431,13 @@ func (r *execution) runMethod(ctx context.Context, watched bool) {
 		step := r.runStep(ctx, PhaseMethod, a)
 		r.updateJournal(func(j *Journal) { j.Run = append(j.Run, step) })
 	}
-	for _, a := range r.cfg.Experiment.Method {
+	checked := r.cfg.Experiment.CountCheckedSteps()
+	for i, a := range r.cfg.Experiment.Method {
 		if ctx.Err() != nil {
 			break
+		}
+		if i == checked {
+			r.beginCleanUp(ctx)
 		}
 		if a.Background {
 			background.Go(func() { run(a) })

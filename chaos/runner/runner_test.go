@@ -267,3 +267,26 @@ runtime: {rollbacks: {strategy: always}}
 		t.Errorf("%v, %v, did %v", j.Status, err, l.did)
 	}
 }
+
+func TestCleanUpBeginsAfterTheLastCheck(t *testing.T) {
+	const (
+		action = "{type: action, name: a, provider: {type: postern, fault: dns all down}}"
+		check  = "{type: probe, name: b, tolerance: [0, 5], provider: {type: postern, errors: edges}}"
+		inject = "dns all down for 0s"
+	)
+	expand := strings.NewReplacer("A", action, "C", check, "B", "{background: true, "+check[1:], "H", "{title: h, probes: ["+check+"]}")
+	for steps, want := range map[string][]string{
+		"method: [A, C, A]":                             {inject, "clean", inject, "end"},
+		"method: [A, C]":                                {inject, "end"},
+		"method: [A, C]\nrollbacks: [A]":                {inject, "clean", inject, "end"},
+		"method: [A, B, A]":                             {inject, inject, "end"},
+		"method: [A, C, A]\nsteady-state-hypothesis: H": {inject, inject, "end"},
+	} {
+		e, problems := experiment.Parse([]byte("title: t\n" + expand.Replace(steps)))
+		cluster := &lab{}
+		cfg := Config{Experiment: e, Cluster: cluster, Observer: cluster, BeginCleanUp: func(context.Context) { cluster.note("clean") }}
+		if _, err := Execute(t.Context(), cfg); err != nil || !slices.Equal(cluster.did, want) {
+			t.Errorf("%s: got %q, %v and %v, want %q", steps, cluster.did, problems, err, want)
+		}
+	}
+}

@@ -119,6 +119,10 @@ func (p *Program) addEvidence(result *evidence.Result, e *experiment.Experiment,
 		result.AddDoubt("unseen-requests", "No request of your program reached an API, so the fault may have missed it. "+
 			"Check that it calls {{url}}. Accept this doubt if it calls a load balancer.")
 	}
+	if e.Client.Persistent && countErrorsSinceMethod(j, reported) == 0 && slices.ContainsFunc(faultsOf(j), faultStep.stopsOnlyDNS) {
+		result.AddDoubt("unseen-requests", "Your program may have kept its connections, and so never needed the stopped DNS server. "+
+			"A fault such as 'dns all down' counts its queries.")
+	}
 	if p.ignoresErrors(reported) {
 		result.AddDoubt("failed-requests", "The edges returned %s, of which your program has reported %d. "+
 			"It has not retried the rest. Let it check each status, as curl does with -f. It may also have a fallback.",
@@ -180,4 +184,9 @@ func (f faultStep) canActUnseen() bool {
 func (f faultStep) blocksClients() bool {
 	in := f.step.Injection
 	return in != nil && (in.Fault.Kind == fault.Process || in.Fault.Kind == fault.Link) && f.canActUnseen()
+}
+
+func (f faultStep) stopsOnlyDNS() bool {
+	in := f.step.Injection
+	return in != nil && in.Fault.Kind == fault.Process && fault.PartsOf(in.Fault.On...) == fault.PartDNS
 }

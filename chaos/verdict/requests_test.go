@@ -188,6 +188,11 @@ func TestClientThatReportsItself(t *testing.T) {
 	twoWarnings := warning(9999, failedAt(2))
 	twoWarnings.Program.Complaints.Repeats = 2
 	const doubt = "--accept failed-requests"
+	const question = "extensions: [{name: postern, question: true, client: {command: [./orders]}}]"
+	answered := retrying(1)
+	answered.IsAnswered = true
+	compared := answered
+	compared.IsCompared = true
 	checkStories(t, map[string]story{
 		"a warning while a node pauses": {more: client, method: under("process n1 pause"), cfg: warning(9999, fine)},
 		"a warning of a node's client": {
@@ -209,7 +214,16 @@ func TestClientThatReportsItself(t *testing.T) {
 		"no client of a cut link": {
 			more: client, method: under("links clients edge1 cut"), cfg: elsewhere, code: 2, says: "unseen-requests",
 		},
-		"a client of a killed node": {more: client, method: under("process n1 kill"), cfg: elsewhere},
+		"a pool beside a killed DNS server": {
+			more: client, method: under("process dns1 kill"), cfg: reporting(Program{}, fine), code: 2, says: "unseen-requests",
+		},
+		"a failure beside a killed DNS server": {more: client, method: under("process dns1 kill"), cfg: reporting(Program{}, failedAt(2))},
+		"a client of a killed edge":            {more: client, method: under("process edge1 kill"), cfg: reporting(Program{}, fine)},
+		"no client of a script":                {more: client, method: steps{deploy, own}, cfg: elsewhere, omits: "unseen-requests"},
+		"a question":                           {more: question, method: steps{timed}, cfg: answered, omits: doubt},
+		"a question with a probe":              {more: question, method: method, cfg: retrying(1), code: 2, says: doubt},
+		"a compared question":                  {more: question, method: steps{timed}, cfg: compared, code: 2, says: doubt},
+		"a client of a killed node":            {more: client, method: under("process n1 kill"), cfg: elsewhere},
 		"a pause beside errors": {
 			more: client, method: under("dns all down"), code: 2, says: doubt,
 			cfg: reporting(Program{Complaints: userprogram.Complaints{InPause: "timeout"}, AtEdges: refused.AtEdges}, fine),

@@ -40,7 +40,7 @@ func (s *Server) check(ctx context.Context, m *member) *elbv2v1.TargetHealth {
 	path := m.GetChecks()[b.nodeIn(m.GetZone(), b.nodes[0]).GetId()]
 	var effect outage.Effect
 	if loadbalancer.IsHTTP(g.GetHealthCheckProtocol()) {
-		effect = outage.List(path.GetDegradations()).Draw(nil)
+		effect = outage.List(path.GetDegradations()).Draw(s.cfg.Tally.ForChecks())
 	}
 	path = simpath.Draw(path)
 	if simpath.Drops(path) {

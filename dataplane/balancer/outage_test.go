@@ -238,6 +238,18 @@ func TestHealthCheckLeavesTheFirstRequests(t *testing.T) {
 	c.wantStatus("to a user", plainRequest, http.StatusServiceUnavailable)
 }
 
+func TestOwnHealthCheckIsCountedApart(t *testing.T) {
+	l := newLab(t, loadbalancer.HTTP, backend(t, "10.0.0.1", 200))
+	count := l.countHits(&outagev1.Outage{Share: 1, Status: 503})
+	target := l.balancer.Groups[0].Targets[0]
+	target.Checks = target.GetTraffic()
+	l.install()
+	poll.Until(t, "a check has met the outage", func() bool { return count.Checks() > 0 })
+	if count.Hits() > 0 {
+		t.Errorf("the checks count as %d hits", count.Hits())
+	}
+}
+
 func TestPostThatLeavesAnOutageKeepsNoConnection(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux is known to report a close behind unread data")

@@ -118,10 +118,18 @@ func NewTally(dataDir string, inForce func() List) *Tally {
 // For returns the Tally with which to draw for a request and its calls. A request such as a health check is no hit, and is never
 // among the first N.
 func (t *Tally) For(r *http.Request) *Tally {
-	if t != nil && requestfeed.IsUncounted(r) {
-		return &Tally{checksOf: t}
+	if requestfeed.IsUncounted(r) {
+		return t.ForChecks()
 	}
 	return t
+}
+
+// ForChecks returns the Tally with which to draw for a health check.
+func (t *Tally) ForChecks() *Tally {
+	if t == nil {
+		return nil
+	}
+	return &Tally{checksOf: t}
 }
 
 // IsShared reports whether first N means N requests in the whole cluster.

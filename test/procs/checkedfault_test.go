@@ -1,6 +1,7 @@
 package procs_test
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"os/exec"
@@ -39,5 +40,33 @@ func TestExperimentAboutAHealthCheckCleansUp(t *testing.T) {
 	run := exec.CommandContext(within(t, patience), binary, "chaos", "run", file, "--dir", c.dir, "--out", results, "--rate", "0")
 	if output, err := run.CombinedOutput(); err != nil {
 		t.Errorf("got %v, want a pass:\n%s", err, output)
+	}
+}
+
+// The built-in load's queries are no evidence about a program, whether the limit is a flag or a probe.
+func TestOnlyAProgramThatAsksForANamePassesAFaultOfDNS(t *testing.T) {
+	optional.Tool(t, "curl")
+	c := up(t, t.TempDir(), "--nodes", "1", "--edges", "1")
+	file := filepath.Join(t.TempDir(), "probe.yaml")
+	mustAll(t, os.WriteFile(file, []byte(`title: slow names
+method:
+- {type: action, name: slow, pauses: {after: 3}, provider: {type: postern, fault: dns all slow 1ms, for: 2s}}
+- {type: probe, name: errors, tolerance: [0, 1], provider: {type: postern, errors: own, period: during}}
+`), 0o600))
+	threshold := []string{"--fault", "dns all slow 1ms", "--for", "2s", "--threshold", "own errors during < 1%"}
+	for _, trial := range []struct {
+		args []string
+		code int
+		says string
+	}{
+		{append(threshold, "--", "curl", "-fsS", "{{url}}"), 0, "the built-in load stays off"},
+		{[]string{file, "--rate", "5", "--", "true"}, 2, "use --rate 0"},
+	} {
+		args := append([]string{"chaos", "run", "--dir", c.dir, "--out", filepath.Join(t.TempDir(), "out")}, trial.args...)
+		run := exec.CommandContext(within(t, patience), binary, args...)
+		output, _ := run.CombinedOutput()
+		if code := run.ProcessState.ExitCode(); code != trial.code || !bytes.Contains(output, []byte(trial.says)) {
+			t.Errorf("%q: got the exit code %d, want %d and %q:\n%s", trial.args, code, trial.code, trial.says, output)
+		}
 	}
 }
