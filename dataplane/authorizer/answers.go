@@ -2,7 +2,6 @@ package authorizer
 
 import (
 	"context"
-	"crypto/rand"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
@@ -40,8 +39,6 @@ type Freshness struct {
 	Version, MinVersion uint64
 	// Renew is true if no cached answer may be used.
 	Renew bool
-	// MustNotShare is true if a call in progress may not be used.
-	MustNotShare bool
 }
 
 // maxKept limits the number of cached answers, each of which takes a few kilobytes.
@@ -63,9 +60,6 @@ func (a *Answers) Of(
 	if f.MinVersion > 0 {
 		// Do not share a call that began under an older version.
 		flight += strconv.FormatUint(f.Version, 10)
-	}
-	if f.MustNotShare {
-		flight = rand.Text()
 	}
 	needed, done := a.demands.join(client, flight)
 	defer done()

@@ -1,7 +1,6 @@
 package edge
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -11,7 +10,6 @@ import (
 	"github.com/posternhq/postern/dataplane/integration"
 	"github.com/posternhq/postern/dataplane/mapping"
 	"github.com/posternhq/postern/dataplane/policy"
-	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/requestclass"
 )
 
@@ -74,7 +72,7 @@ func (q *request) predictAuthorizerFailure(r *http.Request) string {
 	if _, err := function.Locate(arn); err != nil {
 		return err.Error()
 	}
-	if all, _ := function.Outages.OfFunction(arn).Failing(authorizer.Timeout); all != nil {
+	if all, _ := q.snapshot.Outages().OfFunction(arn).Failing(authorizer.Timeout); all != nil {
 		q.probe.noteFault(all.GetFault())
 		return fmt.Sprintf("the fault %q is in force", all.GetFault())
 	}
@@ -91,7 +89,6 @@ func (q *request) authorizerCallInput(r *http.Request) integration.Function {
 		TraceID:    traceID(r, q.time),
 		Time:       q.time,
 		Trace:      q.authorizerTrace(),
-		Outages:    q.snapshot.Outages(),
 	}
 }
 
@@ -127,19 +124,6 @@ func (q *request) authorizerCacheFreshness() authorizer.Freshness {
 	}
 }
 
-// invokeAuthorizer sends an event to the function of the method's authorizer. needed comes from authorizer.Answers.Of.
-func (e *Edge) invokeAuthorizer(
-	needed context.Context, q *request, r *http.Request, event []byte,
-) (lambda.Answer, integration.Fault, error) {
-	call := lambda.Call{ARN: q.method.Authorizer.Function, Payload: event}
-	function := q.authorizerCallInput(r)
-	function.Tally = e.cfg.Tally.For(r)
-	if q.method.Authorizer.IsCached() {
-		return e.cfg.Backends.InvokeForCache(needed, authorizer.Timeout, function, call)
-	}
-	return e.cfg.Backends.Invoke(needed, authorizer.Timeout, function, call)
-}
-
 // callLambdaAuthorizer asks the method's Lambda authorizer which methods the caller may invoke.
 func (e *Edge) callLambdaAuthorizer(q *request, r *http.Request, c *policy.Combination) verdict {
 	begin := time.Now()
@@ -150,38 +134,9 @@ func (e *Edge) callLambdaAuthorizer(q *request, r *http.Request, c *policy.Combi
 	if v != allowed {
 		return v
 	}
-	plan := q.method.Authorizer
-	ask := func(needed context.Context) (*authorizer.Answer, error) {
-		event, err := plan.Event(&in, identity, string(q.policy.Resource))
-		if err != nil {
-			return nil, err
-		}
-		q.calledAuthorizer = true
-		asked := time.Now()
-		said, fault, err := e.invokeAuthorizer(needed, q, r, event)
-		q.authorizerLatency = time.Since(asked)
-		if fault == integration.Aborted {
-			return nil, authorizer.ErrAbandoned
-		}
-		if fault == integration.Timeout {
-			err = fmt.Errorf("the function was slow or busy, and did not respond within %v: %w", authorizer.Timeout, err)
-		}
-		if fault != integration.None {
-			e.reportAuthorizerCall(q, fault, nil)
-			return nil, err
-		}
-		answer, err := authorizer.Parse(said)
-		if said.Failed {
-			e.reportAuthorizerCall(q, fault, nil)
-		} else {
-			e.reportAuthorizerCall(q, fault, err)
-		}
-		return answer, err
-	}
+	call := authorizerCall{edge: e, q: q, r: r, in: &in, identity: identity}
 	freshness := q.authorizerCacheFreshness()
-	// A request that shared a faulty call would fail without being a hit, and so would its retry.
-	freshness.MustNotShare = len(q.snapshot.Outages().OfFunction(plan.Function)) > 0
-	answer, err := e.authorizers.Of(r.Context(), plan, identity, freshness, ask)
+	answer, err := call.obtainAnswer(freshness)
 	// The resource policy can allow a request about which the authorizer's policy is silent.
 	allows := func() bool {
 		if err != nil {
@@ -194,7 +149,7 @@ func (e *Edge) callLambdaAuthorizer(q *request, r *http.Request, c *policy.Combi
 	}
 	if e.cfg.Journal.ChecksCaches() && !q.calledAuthorizer && allows() && e.bypassesForCheck(q, requestclass.DoubtAuthorizerCache) {
 		freshness.Renew = true
-		answer, err = e.authorizers.Of(r.Context(), plan, identity, freshness, ask)
+		answer, err = call.obtainAnswer(freshness)
 		q.authorizerFailedCheck = !allows()
 	}
 	switch {

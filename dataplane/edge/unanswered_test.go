@@ -238,19 +238,25 @@ func callWithToken(ctx context.Context, e *running) (status int) {
 	return serveFrom(e.Edge, viaA, r).Code
 }
 
+// guardedDuring returns an edge whose cached authorizer has an outage.
+func guardedDuring(t *testing.T, o *outagev1.Outage, work func(*http.Request)) (*running, *outage.Tally) {
+	w := forAnyMethod(guarded(newWorld(), allowingServer(t, work), &apigatewayv1.Authorizer{
+		Type:                         new("TOKEN"),
+		IdentitySource:               new("method.request.header.Authorization"),
+		AuthorizerResultTtlInSeconds: new(int32(300)),
+	}))
+	o.Function = pets
+	w.outages = []*outagev1.Outage{o}
+	tally := outage.NewTally("", func() outage.List { return w.outages })
+	return start(t, w, func(cfg *Config) {
+		quiet(cfg)
+		cfg.Tally = tally
+	}), tally
+}
+
 func TestRetryDoesNotShareAFaultyAuthorizerCall(t *testing.T) {
 	for _, delay := range []time.Duration{0, 9 * time.Second, time.Hour} {
-		w := guarded(newWorld(), allowingServer(t, func(*http.Request) {}), &apigatewayv1.Authorizer{
-			Type:                         new("TOKEN"),
-			IdentitySource:               new("method.request.header.Authorization"),
-			AuthorizerResultTtlInSeconds: new(int32(300)),
-		})
-		w.outages = []*outagev1.Outage{{Function: pets, First: 1, DelayNanos: int64(delay)}}
-		tally := outage.NewTally("", func() outage.List { return w.outages })
-		e := start(t, w, func(cfg *Config) {
-			quiet(cfg)
-			cfg.Tally = tally
-		})
+		e, tally := guardedDuring(t, &outagev1.Outage{First: 1, DelayNanos: int64(delay)}, func(*http.Request) {})
 		var hasFirstEnded atomic.Bool
 		go func() {
 			callWithToken(t.Context(), e)
@@ -260,6 +266,53 @@ func TestRetryDoesNotShareAFaultyAuthorizerCall(t *testing.T) {
 		if got := callWithToken(t.Context(), e); got != http.StatusOK || hasFirstEnded.Load() {
 			t.Errorf("with the delay %v, the retry got %d, or waited for the first call", delay, got)
 		}
+	}
+}
+
+func TestRequestsShareAnAuthorizerCallDuringAnOutage(t *testing.T) {
+	const clients = 20
+	var calls atomic.Int64
+	respond := make(chan struct{})
+	e, tally := guardedDuring(t, &outagev1.Outage{Share: 1, DelayNanos: 1}, func(*http.Request) {
+		calls.Add(1)
+		<-respond
+	})
+	var all sync.WaitGroup
+	for range clients {
+		all.Go(func() { callWithToken(t.Context(), e) })
+	}
+	poll.Until(t, "each request is a hit", func() bool { return tally.Find("", 0).Hits() == clients })
+	close(respond)
+	all.Wait()
+	if got := callWithToken(t.Context(), e); got != http.StatusOK || calls.Load() != 1 || tally.Find("", 0).Hits() != clients {
+		t.Errorf("got %d after %d calls and %d hits", got, calls.Load(), tally.Find("", 0).Hits())
+	}
+}
+
+func TestLostAuthorizerCallEndsWithItsClient(t *testing.T) {
+	for _, delay := range []time.Duration{0, time.Hour} {
+		e, tally := guardedDuring(t, &outagev1.Outage{Share: 1, DelayNanos: int64(delay)}, func(*http.Request) {})
+		e.cfg.OnCall = func(Call) { t.Error("the call has run until its timeout") }
+		leaver{version: 1, method: "GET"}.abandon(t, e, "pets", http.Header{"Authorization": {"token"}}, func() {
+			poll.Until(t, "the call is hit", func() bool { return tally.Find("", 0).Hits() == 1 })
+		})
+	}
+}
+
+func TestClientThatLeavesAContainerGetsNoResponse(t *testing.T) {
+	ctx, leave := context.WithCancel(t.Context())
+	container := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		leave()
+		_, _ = io.WriteString(w, `{"statusCode":200}`)
+	}))
+	t.Cleanup(container.Close)
+	e := start(t, functional(newWorld(), container.URL+"/invocations"), quiet)
+	func() {
+		defer func() { _ = recover() }()
+		serveFrom(e.Edge, viaA, httptest.NewRequestWithContext(ctx, "GET", "https://"+privateHost+"/prod/fn/1", nil))
+	}()
+	if got := testutil.ToFloat64(e.metrics.requests.WithLabelValues("499")); got != 1 {
+		t.Errorf("%g requests are counted with 499", got)
 	}
 }
 

@@ -33,6 +33,8 @@ type Function struct {
 	// Outages lists the outages that are in force. Tally, which may be nil, counts their hits.
 	Outages outage.List
 	Tally   *outage.Tally
+	// Drawn is the effect of the outages if the caller has drawn it, and has left Outages empty.
+	Drawn outage.Effect
 	// isProxy is set if the function's result describes an HTTP response.
 	isProxy bool
 }
@@ -79,6 +81,11 @@ func (p *Pool) callFunction(ctx context.Context, c *Call, call lambda.Call) (*ht
 	}
 	// With any other status, the server may have refused to run the function.
 	c.Sent = res.StatusCode == http.StatusOK
+	if left := c.Request.Context().Err(); left != nil {
+		// The call of a container outlives its client.
+		_ = res.Body.Close()
+		return nil, Aborted, left
+	}
 	c.Answered = res.Header
 	return res, None, nil
 }

@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,8 +44,6 @@ func (p *Pool) InvokeForCache(needed context.Context, timeout time.Duration, f F
 		return answer, fault, err
 	}
 	call.MustNotWait = false
-	// The first attempt has met the outages.
-	f.Outages = nil
 	return p.Invoke(needed, timeout-time.Since(began), f, call)
 }
 
@@ -66,7 +65,7 @@ func (p *Pool) startInvocation(client, ctx context.Context, f *Function, call la
 	if err != nil {
 		return nil, Misconfigured, err
 	}
-	switch effect := f.Outages.OfFunction(call.ARN).Draw(f.Tally); {
+	switch effect := cmp.Or(f.Drawn, f.Outages.OfFunction(call.ARN).Draw(f.Tally)); {
 	case !effect.Wait(ctx):
 		fault, _ := failure(client, ctx, ctx.Err())
 		return nil, fault, &OutageError{Fault: effect.Fault}

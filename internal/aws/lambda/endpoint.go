@@ -22,10 +22,10 @@ type Endpoint struct {
 	// fixed is true if base is the complete invocation URL of a single function, including the name that
 	// its server expects.
 	fixed bool
-	// turn serializes the calls to a single function, because a container image refuses a second event
-	// while it is processing one.
-	turn *fairshare.Queue
 }
+
+// containerTurns has one turn for each server. All edges of a process share it, under all versions of their settings.
+var containerTurns = fairshare.NewQueue(1)
 
 // Origin returns the scheme, the host and the port of the server.
 func (e *Endpoint) Origin() string { return e.base.Scheme + "://" + e.base.Host }
@@ -59,11 +59,7 @@ func ParseEndpoint(function, to string) (Endpoint, error) {
 		return Endpoint{}, fmt.Errorf("URL of function %s: it can't have a query or a fragment", function)
 	}
 	u.Path = strings.TrimSuffix(u.Path, "/")
-	e := Endpoint{function: function, base: *u}
-	if e.fixed = strings.HasSuffix(u.Path, invocations); e.fixed {
-		e.turn = fairshare.NewQueue(1)
-	}
-	return e, nil
+	return Endpoint{function: function, base: *u, fixed: strings.HasSuffix(u.Path, invocations)}, nil
 }
 
 // CompileEndpoints parses the configured URLs and skips invalid entries. The control plane rejects such
@@ -94,7 +90,7 @@ func (e *Endpoints) Find(arn string) (*Endpoint, bool) {
 }
 
 // TakesTurns reports whether the server handles only one call at a time.
-func (e *Endpoint) TakesTurns() bool { return e.turn != nil }
+func (e *Endpoint) TakesTurns() bool { return e.fixed }
 
 // Turn waits until the server can accept another call. Only a server for a single function, such as a
 // container image, needs this, because it handles one event at a time. The caller must call done after it
@@ -109,7 +105,7 @@ func (e *Endpoint) Turn(ctx context.Context, mustNotWait bool) (done func(), err
 		ctx, stop = context.WithCancel(ctx)
 		stop()
 	}
-	ticket := e.turn.Ticket(e.function)
+	ticket := containerTurns.Ticket(e.base.String())
 	// Only the call's own timeout limits its wait.
 	ticket.Admit()
 	turn, err := ticket.Begin(ctx, 0)

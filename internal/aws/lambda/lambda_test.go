@@ -133,6 +133,8 @@ func TestOnlyACallThatMustNotWaitIsRefusedATurn(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer done()
+		// Another edge, or another version of the settings, has an Endpoint of its own.
+		e, _ = ParseEndpoint("*", "http://x/invocations")
 		if _, err := e.Turn(ctx, true); !errors.Is(err, ErrBusy) || ctx.Err() != nil {
 			t.Errorf("a call that must not wait got %v, and its context has %v", err, ctx.Err())
 		}

@@ -1,0 +1,83 @@
+package edge
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/posternhq/postern/dataplane/authorizer"
+	"github.com/posternhq/postern/dataplane/integration"
+	"github.com/posternhq/postern/dataplane/mapping"
+	"github.com/posternhq/postern/internal/aws/lambda"
+	"github.com/posternhq/postern/internal/outage"
+)
+
+// authorizerCall obtains the answer of a Lambda authorizer for one request.
+type authorizerCall struct {
+	edge     *Edge
+	q        *request
+	r        *http.Request
+	in       *mapping.Input
+	identity []string
+}
+
+// obtainAnswer returns a cached answer, or calls the function. Concurrent requests of one caller share that call, but each of them
+// meets the function's outages alone. A request that shared another's fault would fail without being a hit.
+func (c *authorizerCall) obtainAnswer(freshness authorizer.Freshness) (*authorizer.Answer, error) {
+	plan := c.q.method.Authorizer
+	answers := c.edge.authorizers
+	var effect outage.Effect
+	if outages := c.q.snapshot.Outages().OfFunction(plan.Function); len(outages) > 0 && !answers.Has(plan, c.identity, freshness) {
+		effect = outages.DrawFor(c.r, c.edge.cfg.Tally)
+	}
+	hasNoResult := effect.Dropped || effect.Status != 0 || effect.Delay >= authorizer.Timeout
+	if hasNoResult || !plan.IsCached() {
+		return c.ask(func(f integration.Function, call lambda.Call) (lambda.Answer, integration.Fault, error) {
+			f.Drawn = effect
+			return c.edge.cfg.Backends.Invoke(c.r.Context(), authorizer.Timeout, f, call)
+		})
+	}
+	// A slow call outlives its client, so that a retry finds the answer.
+	time.Sleep(effect.Delay)
+	answer, err := answers.Of(c.r.Context(), plan, c.identity, freshness, func(needed context.Context) (*authorizer.Answer, error) {
+		return c.ask(func(f integration.Function, call lambda.Call) (lambda.Answer, integration.Fault, error) {
+			return c.edge.cfg.Backends.InvokeForCache(needed, authorizer.Timeout-effect.Delay, f, call)
+		})
+	})
+	c.q.authorizerLatency += effect.Delay
+	return answer, err
+}
+
+// ask sends the request's event to the function, and parses the result.
+func (c *authorizerCall) ask(
+	invoke func(integration.Function, lambda.Call) (lambda.Answer, integration.Fault, error),
+) (*authorizer.Answer, error) {
+	q := c.q
+	plan := q.method.Authorizer
+	event, err := plan.Event(c.in, c.identity, string(q.policy.Resource))
+	if err != nil {
+		return nil, err
+	}
+	q.calledAuthorizer = true
+	asked := time.Now()
+	said, fault, err := invoke(q.authorizerCallInput(c.r), lambda.Call{ARN: plan.Function, Payload: event})
+	q.authorizerLatency = time.Since(asked)
+	if fault == integration.Aborted {
+		return nil, authorizer.ErrAbandoned
+	}
+	if fault == integration.Timeout {
+		err = fmt.Errorf("the function was slow or busy, and did not respond within %v: %w", authorizer.Timeout, err)
+	}
+	if fault != integration.None {
+		c.edge.reportAuthorizerCall(q, fault, nil)
+		return nil, err
+	}
+	answer, err := authorizer.Parse(said)
+	if said.Failed {
+		c.edge.reportAuthorizerCall(q, fault, nil)
+	} else {
+		c.edge.reportAuthorizerCall(q, fault, err)
+	}
+	return answer, err
+}
