@@ -20,6 +20,7 @@ import (
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
 	"github.com/posternhq/postern/internal/delivery"
 	"github.com/posternhq/postern/internal/netx"
+	"github.com/posternhq/postern/internal/outage"
 	"github.com/posternhq/postern/internal/requestfeed"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	elbv2v1 "github.com/posternhq/postern/proto/postern/elbv2/v1"
@@ -44,6 +45,8 @@ func (n *anyPort) Listen(ctx context.Context, network, _ string, _ ...netx.Optio
 
 // lab is a Server with one load balancer, which has one listener and one target group.
 type lab struct {
+	// counted is the outage whose hits the server counts.
+	counted atomic.Pointer[outagev1.Outage]
 	*testing.T
 	*Server
 	balancer *edgev1.Balancer
@@ -58,6 +61,7 @@ type lab struct {
 func newLab(t *testing.T, protocol string, targets ...*edgev1.Target) *lab {
 	network := &anyPort{Network: netx.Host()}
 	l := &lab{T: t, Server: New(Config{Network: network, Journal: &requestfeed.Journal{}, Logger: slog.New(slog.DiscardHandler)})}
+	l.cfg.Tally = outage.NewTally("", func() outage.List { return outage.List{l.counted.Load()} })
 	forward := &elbv2v1.Action{
 		Type:          new(loadbalancer.Forward),
 		ForwardConfig: &elbv2v1.ForwardActionConfig{TargetGroups: []*elbv2v1.TargetGroupTuple{{TargetGroupArn: new("g"), Weight: new(int32(1))}}},

@@ -225,7 +225,7 @@ func TestZoneWithoutHealthyTargetsFails(t *testing.T) {
 
 // countHits puts an outage on the target, and returns its Count.
 func (l *lab) countHits(o *outagev1.Outage) *outage.Count {
-	l.cfg.Tally = outage.NewTally("", func() outage.List { return outage.List{o} })
+	l.counted.Store(o)
 	l.setOutage(o, l.targetSocket())
 	return l.cfg.Tally.Find(o.GetFault(), 0)
 }
