@@ -37,7 +37,8 @@ func TestSurroundings(t *testing.T) {
 	const typeOfStage = `stage: dev, endpointType: "${self:custom.${self:provider.stage}}",`
 	associated := strings.Replace(private, "[PRIVATE]", "[PRIVATE], vpcEndpointIds: [vpce-1]", 1)
 	hiddenGuard := strings.Replace(definition("security: [{a: []}]", ""), "/a:", "'/{id}':", 1)
-	overriddenGuard := strings.Replace(service("", "", "resources: {extensions: {ApiGatewayMethodIdVarGet: {}}}"), "path: a", "path: '{id}'", 1)
+	const guardExtension = "resources: {extensions: {ApiGatewayMethodIdVarGet: {}}}"
+	overriddenGuard := strings.Replace(service("", "", guardExtension), "path: a", "path: '{id}'", 1)
 	endpointOf := func(name string) string {
 		return "resources: {Resources: {A: {Type: AWS::EC2::VPCEndpoint, Properties: {ServiceName: " + name + "}}}}"
 	}
@@ -264,7 +265,9 @@ func TestSurroundings(t *testing.T) {
 			access:  "lost by callers of the host name",
 		},
 		"endpoints in a definition": {
-			old: private, changed: definition("", strings.Replace(endpoints, "[a]", "[vpce-1]", 1)), access: "gained by callers of the host",
+			old:     private,
+			changed: definition("", strings.Replace(endpoints, "[a]", "[vpce-1]", 1)),
+			access:  "gained by callers of the host",
 		},
 		"endpoints only in the old format": {old: associated, changed: definition("", "")},
 		"endpoints only in the new format": {old: definition("", ""), changed: associated},
@@ -393,7 +396,8 @@ func TestSurroundings(t *testing.T) {
 func TestAuthorizationsAreAssumedOnlyIfAllAreShown(t *testing.T) {
 	const service = "service: a\nprovider: {resourcePolicy: [" + statement + "]}\nfunctions: {f: {events: [http: GET a]}}\n"
 	const integration = "x-amazon-apigateway-integration: {uri: a}"
-	const definition = "openapi: 3.0.1\npaths: {/a: {get: {" + integration + "}}}\nx-amazon-apigateway-policy: {Statement: " + statement + "}\n"
+	const definition = "openapi: 3.0.1\npaths: {/a: {get: {" + integration + "}}}\n" +
+		"x-amazon-apigateway-policy: {Statement: " + statement + "}\n"
 	const secured = definition + "security: [a: []]\n"
 	const scheme = secured + "components: {securitySchemes: {a: {type: apiKey, "
 	open := must(parsePolicy("open", []byte(definition), policy.Parse))
@@ -418,7 +422,8 @@ func TestAuthorizationsAreAssumedOnlyIfAllAreShown(t *testing.T) {
 		if got := compareSurroundings(file, file, false); len(got.authorizations) != want || len(got.doubts) > 0 {
 			t.Errorf("got %+v for\n%s", got, text)
 		}
-		assumed := slices.Concat(compareSurroundings(file, open, false).authorizations, compareSurroundings(open, file, false).authorizations)
+		asOld, asNew := compareSurroundings(file, open, false), compareSurroundings(open, file, false)
+		assumed := slices.Concat(asOld.authorizations, asNew.authorizations)
 		if want == 0 && len(assumed) > 0 {
 			t.Errorf("beside an open API, got %v for\n%s", assumed, text)
 		}
