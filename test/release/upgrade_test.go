@@ -44,7 +44,9 @@ const (
 	streamedBodies = "7f7382d05219c8a1c3689192edf67a020fc22ab4"
 	// The processes of the release named uncounted ignore faults of APIs.
 	uncounted = "43859e5edf932c9f944ce7532e6d7635f122e4ce"
-	latest    = "5257e40ba4c560ee3f3a9e5d008e7953176c1944"
+	// The release named counted is the first one whose processes count the hits of outages.
+	counted = "5257e40ba4c560ee3f3a9e5d008e7953176c1944"
+	latest  = "4b065cf191db488b8255f0cb620067f2e78e4f22"
 )
 
 var earlierReleases = flag.Bool("earlier-releases", false, "upgrade from the releases before the latest, instead of the latest")
@@ -77,6 +79,7 @@ func TestUpgrade(t *testing.T) {
 	t.Run("ownClocks", func(t *testing.T) { upgrade(t, ownClocks, true) })
 	t.Run("streamedBodies", func(t *testing.T) { upgrade(t, streamedBodies, true) })
 	t.Run("uncounted", func(t *testing.T) { upgrade(t, uncounted, true) })
+	t.Run("counted", func(t *testing.T) { upgrade(t, counted, true) })
 	t.Run("latest", func(t *testing.T) { upgrade(t, latest, true) })
 }
 
@@ -99,7 +102,7 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 	if commit == anonymous {
 		t.Run("signed", func(t *testing.T) { checkSignedCalls(t, old, current) })
 	}
-	hasRaftIDs := slices.Contains([]string{earlyVotes, ownClocks, streamedBodies, uncounted, latest}, commit)
+	hasRaftIDs := slices.Contains([]string{earlyVotes, ownClocks, streamedBodies, uncounted, counted, latest}, commit)
 	hasClusterID := commit == plainIDs || hasRaftIDs
 	if hasClusterID {
 		t.Run("replaced", func(t *testing.T) { checkReplacementDuringUpgrade(t, commit, old, current) })
