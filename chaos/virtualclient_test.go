@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net/http"
 	"os/exec"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -57,6 +59,10 @@ type virtualClient struct {
 	extraFailures int
 	// hidesFailures is true if the program reports its failures only on standard error.
 	hidesFailures bool
+	// logsRetries is true if the program writes a line to standard error for each attempt that it repeats.
+	logsRetries bool
+	// renewsToken is true if every third request begins with a further call.
+	renewsToken bool
 	// extraCalls is the number of calls that precede the last call of each request. Any call can fail the request.
 	extraCalls int
 	// ignoresStatus is true if the program reports every response as a success.
@@ -91,6 +97,7 @@ type virtualWorld struct {
 	injected fault.Fault
 	tally    *outage.Tally
 	load     *load.Sockets
+	sent     atomic.Int64
 
 	mu     sync.Mutex
 	random *rand.Rand
@@ -152,7 +159,7 @@ func (w *virtualWorld) Start(ctx context.Context, cmd *exec.Cmd) (wait func() er
 	}
 	return func() error {
 		fmt.Fprintln(cmd.Stderr, greeting)
-		switch hasFailed := w.send(ctx).hasFailed && !w.client.ignoresStatus; {
+		switch hasFailed := w.send(ctx, cmd.Stderr).hasFailed && !w.client.ignoresStatus; {
 		case hasFailed && w.client.hidesFailures:
 			fmt.Fprintln(cmd.Stderr, `{"time":2,"level":"error"}`)
 		case hasFailed:
@@ -171,7 +178,7 @@ func (w *virtualWorld) loop(ctx context.Context, cmd *exec.Cmd) error {
 		fmt.Fprintln(cmd.Stdout, "> node client.js")
 	}
 	for sched.Sleep(ctx, w.client.interval) {
-		r := w.send(ctx)
+		r := w.send(ctx, cmd.Stderr)
 		r.hasFailed = r.hasFailed && !w.client.ignoresStatus
 		stream := cmd.Stdout
 		if r.hasFailed && w.client.hidesFailures {
@@ -185,10 +192,14 @@ func (w *virtualWorld) loop(ctx context.Context, cmd *exec.Cmd) error {
 }
 
 // send performs one request, and logs it. A request that is interrupted has failed.
-func (w *virtualWorld) send(ctx context.Context) loggedRequest {
+func (w *virtualWorld) send(ctx context.Context, stderr io.Writer) loggedRequest {
 	r := loggedRequest{start: time.Now()}
-	for range 1 + w.client.extraCalls {
-		hasFailed, hasMetFault := w.call(ctx)
+	calls := 1 + w.client.extraCalls
+	if w.client.renewsToken && w.sent.Add(1)%3 == 0 {
+		calls++
+	}
+	for range calls {
+		hasFailed, hasMetFault := w.call(ctx, stderr)
 		r.hasFailed = r.hasFailed || hasFailed
 		r.hasMetFault = r.hasMetFault || hasMetFault
 	}
@@ -210,9 +221,12 @@ func (w *virtualWorld) send(ctx context.Context) loggedRequest {
 }
 
 // call performs one call with its retries.
-func (w *virtualWorld) call(ctx context.Context) (hasFailed, hasMetFault bool) {
+func (w *virtualWorld) call(ctx context.Context, stderr io.Writer) (hasFailed, hasMetFault bool) {
 	hasFailed = true
 	for attempt := 0; attempt <= w.client.retries && hasFailed && (attempt == 0 || sched.Sleep(ctx, w.client.backoff)); attempt++ {
+		if attempt > 0 && w.client.logsRetries {
+			fmt.Fprintln(stderr, "request failed, retrying")
+		}
 		took, isHit := w.attempt()
 		hasFailed = !sched.Sleep(ctx, took) || isHit
 		hasMetFault = hasMetFault || isHit
@@ -271,6 +285,7 @@ type virtualGate struct {
 	probe       string
 	isWholeFile bool
 	isCompared  bool
+	accept      []string
 }
 
 // runVirtually runs an experiment about a client, as `chaos run --fault` does. Only the cluster and the program are imitated.
@@ -285,7 +300,7 @@ func runVirtually(t *testing.T, f virtualFault, c virtualClient, gate virtualGat
 		t.Fatal(err, problems)
 	}
 	e.IsQuestion = !gate.isWholeFile
-	judged := verdict.Config{IsCompared: gate.isCompared}
+	judged := verdict.Config{IsCompared: gate.isCompared, Accept: gate.accept}
 	if gate.threshold != "" {
 		threshold, err := series.ParseThreshold(gate.threshold, e)
 		if err != nil {

@@ -51,8 +51,9 @@ func TestWorseClientGetsNoBetterResult(t *testing.T) {
 	t.Run("under a limit", checkLimits)
 }
 
-// checkLimits checks that no gate passes a client that has missed the limit or has never met the fault, and that a correct
-// client passes. A limit gives the same exit code as a flag and as a probe.
+// checkLimits checks the contract with a program. A correct client passes, whatever it logs. No gate passes a client that has
+// reported more failures than its limit allows, or has never met the fault. A hidden failure prevents a pass if the edges can count
+// it, or if a persistent program logs it. A limit gives the same exit code as a flag and as a probe.
 func checkLimits(t *testing.T) {
 	seen := map[string]int{}
 	seeds := uint64(150)
@@ -85,19 +86,28 @@ func checkLimits(t *testing.T) {
 		}
 		if f.kind == refusesShare(percent) {
 			c.extraCalls = r.IntN(3)
+			c.renewsToken = r.IntN(3) == 0
 		}
+		c.logsRetries = r.IntN(2) == 0
 		const provider = "{type: postern, errors: own, period: during}"
 		probe := fmt.Sprintf("- {type: probe, name: errors, tolerance: [0, %g], provider: %s}", limit, provider)
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Logf("%+v, %+v, with the limit %g%%", f, c, limit)
-			run := runVirtually(t, f, c, virtualGate{threshold: fmt.Sprintf("%s <= %g%%", errorsFigure, limit)}, seed)
-			code := run.result.Outcome.ExitCode
+			flag := virtualGate{threshold: fmt.Sprintf("%s <= %g%%", errorsFigure, limit)}
+			run := runVirtually(t, f, c, flag, seed)
 			kind := classify(run, c, limit)
 			seen[kind]++
+			// A team whose persistent program only logs follows the advice. The other clients must not gain from that flag.
+			if c.isPersistent && c.logsRetries && (!c.hidesFailures || c.ignoresStatus || kind == correctClient) {
+				flag.accept = []string{evidence.DoubtStandardError}
+				run = runVirtually(t, f, c, flag, seed)
+			}
+			code := run.result.Outcome.ExitCode
 			if kind != unclearClient && (code == 0) != (kind == correctClient) {
 				t.Errorf("a client that %s gets the exit code %d: %s", kind, code, run.result.Outcome.Sentence)
 			}
 			for _, gate := range []virtualGate{{probe: probe}, {probe: probe, isWholeFile: true}} {
+				gate.accept = flag.accept
 				if other := runVirtually(t, f, c, gate, seed).result.Outcome; other.ExitCode != code {
 					t.Errorf("the flag gives %d, and %+v gives %d: %s", code, gate, other.ExitCode, other.Sentence)
 				}
@@ -129,9 +139,13 @@ func classify(run virtualRun, c virtualClient, limit float64) string {
 	hasFailed := slices.ContainsFunc(run.log, func(r loggedRequest) bool { return r.hasFailed })
 	// The world counts only the hits of faults at the edges.
 	hasTrueHits := !slices.Contains([]harm{refusesSome, refusesAll, hangsAll}, run.fault.kind)
+	logsFailures := c.isPersistent && !c.ignoresStatus
+	canEdgesCount := run.fault.kind != refusesSome && !c.renewsToken
 	switch {
 	case !hasMet && hasTrueHits:
 		return luckyClient
+	case hasFailed && c.hidesFailures && !logsFailures && !canEdgesCount:
+		return unclearClient
 	case run.truth(errorsFigure) > limit && c.hidesFailures:
 		return hidingClient
 	case run.truth(errorsFigure) > limit:

@@ -83,7 +83,7 @@ func TestOutputThatIsNotBuffered(t *testing.T) {
 		"a long line":   {"ok " + strings.Repeat("x", 9000) + "\n"},
 		"a later burst": {"ok\n", strings.Repeat("ok\n", 9000)},
 	} {
-		w := newResultWriter(func(Result) {}, func(err error) { t.Errorf("%s: %v", name, err) })
+		w := &resultWriter{report: func(Result) {}, abort: func(err error) { t.Errorf("%s: %v", name, err) }}
 		for _, text := range writes {
 			_, _ = w.Write([]byte(text))
 		}

@@ -52,8 +52,8 @@ func (t *tail) lastLine() string {
 	return strings.TrimSpace(lines[len(lines)-1])
 }
 
-func (t *tail) hasGrownSince(since time.Time) bool {
+func (t *tail) lastWrite() time.Time {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.written.After(since)
+	return t.written
 }

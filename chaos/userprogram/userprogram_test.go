@@ -3,7 +3,6 @@ package userprogram
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -57,8 +56,7 @@ func FuzzOutput(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, first, second string) {
 		results := 0
-		w := newResultWriter(func(Result) { results++ }, nil)
-		w.hasBegun = true
+		w := &resultWriter{report: func(Result) { results++ }, hasBegun: true}
 		for _, part := range []string{first, second} {
 			if _, err := w.Write([]byte(part)); err != nil {
 				t.Fatal(err)
@@ -182,48 +180,6 @@ func awaitExit(t *testing.T, pid string) {
 	t.Errorf("the process %s is still running", pid)
 }
 
-// A program that prints its failures to standard error would seem to have none.
-func TestUnreportedFailures(t *testing.T) {
-	t.Parallel()
-	for name, c := range map[string]struct {
-		stderr, next, want string
-	}{
-		"errors in place of results": {"refused", "ok", "refused"},
-		"a slow request":             {"", "ok", ""},
-		"a timed retry":              {"refused", "ok 3600s", ""},
-		"a reported failure":         {"refused", "fail", ""},
-	} {
-		r := &Recording{program: &Program{}}
-		began := time.Now().Add(-time.Hour)
-		r.state = state{first: began, successSince: began, last: began.Add(time.Minute), successes: 60, longestPause: time.Second}
-		fmt.Fprint(&r.program.stderr, c.stderr)
-		r.notePause(parseLine(c.next))
-		if got := r.Complaints().InPause; got != c.want {
-			t.Errorf("%s: got %q, want %q", name, got, c.want)
-		}
-	}
-}
-
-func TestComplaints(t *testing.T) {
-	const greeting, routine = "Picked up JAVA_TOOL_OPTIONS: -Dport=8080", "12:00:01,503 sent request 7"
-	for line, want := range map[string]Complaints{
-		greeting:                      {},
-		"":                            {},
-		"12:00:02,014 sent request 8": {New: "12:00:02,014 sent request 8"},
-		"connection refused":          {New: "connection refused", Unusual: "connection refused", Repeats: 1},
-	} {
-		f := &complaintFinder{usual: map[string]bool{}}
-		f.add(greeting)
-		f.add(routine)
-		f.add(routine + "0")
-		f.watch()
-		f.add(line + "\n")
-		if got := f.result(); got != want {
-			t.Errorf("%q: got %+v, want %+v", line, got, want)
-		}
-	}
-}
-
 func TestOnlyOddLinesGetALessonAboutTheFormat(t *testing.T) {
 	for line, want := range map[string]bool{
 		"503 12ms": false, "HTTP 429": false, "error: refused": false, "FAILED": false, "000": false,
@@ -232,29 +188,5 @@ func TestOnlyOddLinesGetALessonAboutTheFormat(t *testing.T) {
 		if got := strings.Contains(parseLine(line).Err.Error(), "neither ok nor"); got != want {
 			t.Errorf("%q: the error explains the format = %t, want %t", line, got, want)
 		}
-	}
-}
-
-func TestShapesOfLines(t *testing.T) {
-	for pair, want := range map[[2]string]bool{
-		{`{"ts":1,"level":"info"}`, `{"ts":2,"level":"error"}`}:                     false,
-		{`{"ts":1,"id":"0f3a-beef"}`, `{"ts":2,"id":"77c1-face"}`}:                  true,
-		{"100 2 --:--:-- 31k", "0 0 --:--:-- --:--:-- 0\r100 2 0:00:01 --:--:-- 2"}: true,
-	} {
-		if got := shapeOf(pair[0]) == shapeOf(pair[1]); got != want {
-			t.Errorf("%q have the same shape = %t", pair, got)
-		}
-	}
-}
-
-func TestComplaintsOfAPersistentProgram(t *testing.T) {
-	f := &complaintFinder{usual: map[string]bool{}, greetsOnce: true}
-	f.add("request failed")
-	f.watch()
-	for _, line := range []string{"Traceback", "Traceback", "reset 1", "Traceback", "Traceback", "reset 2", "request failed", ""} {
-		f.add(line)
-	}
-	if got, want := f.result(), (Complaints{New: "request failed", Unusual: "reset 2", Repeats: 2}); got != want {
-		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/posternhq/postern/chaos/runner"
-	"github.com/posternhq/postern/chaos/userprogram"
 	"github.com/posternhq/postern/chaos/usertraffic"
 	"github.com/posternhq/postern/internal/evidence"
 )
@@ -23,7 +22,7 @@ func TestBalance(t *testing.T) {
 		"a retried second call":     {balance{answered: 200, errors: 1, rate: twice}, false},
 		"calls that reach no edge":  {balance{answered: 190, rate: twice, mayFailUnseen: true}, true},
 		"a cache":                   {balance{answered: 50, rate: once}, false},
-		"varying calls and errors":  {balance{answered: 140, errors: 1, rate: varying}, true},
+		"varying calls and errors":  {balance{answered: 140, errors: 1, rate: varying}, false},
 		"varying calls and reports": {balance{answered: 140, errors: 1, failures: 1, rate: varying}, false},
 		"varying calls and trouble": {balance{answered: 140, rate: varying, mayFailUnseen: true}, false},
 	} {
@@ -50,7 +49,6 @@ func TestProbesEndTheCalmTime(t *testing.T) {
 // The program reports a success every 0.1 seconds, and the fault begins after 1 second.
 func TestSuccessesNeedAnswers(t *testing.T) {
 	const client = "extensions: [{name: postern, client: {command: [./orders]}}]"
-	const persistent = "extensions: [{name: postern, client: {command: [./orders], persistent: true}}]"
 	const doubt = "--accept failed-requests"
 	results := requestsAt(0.05, every(0.1)...)
 	missing := func(answers int, p Program, atEdges coverage) Config {
@@ -68,7 +66,6 @@ func TestSuccessesNeedAnswers(t *testing.T) {
 	crashed := coverage{Gaps: []usertraffic.Gap{{Period: between(2, 5)}}}
 	rarely := coverage{Flows: []usertraffic.Flow{{Answers: requestsAt(0.05, every(0.3)...)}}}
 	rarelyRefused := coverage{Errors: 2, Flows: rarely.Flows}
-	logging := Program{Complaints: userprogram.Complaints{New: "retrying"}}
 	checkStories(t, map[string]story{
 		"a call that still waits": {
 			more: client, method: status, cfg: missing(1, Program{Unanswered: 1}, coverage{}), code: 2, says: doubt,
@@ -76,17 +73,14 @@ func TestSuccessesNeedAnswers(t *testing.T) {
 		"a failed lookup": {
 			more: client, method: under("dns all down"), cfg: missing(1, Program{}, coverage{}), code: 2, says: doubt,
 		},
-		"a killed edge's last call":  {more: client, method: kill, cfg: missing(5, Program{}, restarted)},
-		"calls of a killed edge":     {more: client, method: kill, cfg: missing(12, Program{}, restarted), code: 2, says: doubt},
-		"a gap without a kill":       {more: client, method: kill, cfg: missing(20, Program{}, crashed)},
-		"a gap beside another fault": {more: client, method: under("dns all down"), cfg: missing(20, Program{}, restarted)},
-		"calls of other servers":     {more: client, method: kill, cfg: missing(40, Program{}, rarely)},
-		"a logged retry":             {more: client, method: status, cfg: missing(0, logging, coverage{Errors: 2})},
-		"a log beside further calls": {more: client, method: status, cfg: missing(-1, logging, coverage{Errors: 2}), code: 2, says: doubt},
-		"a log beside other servers": {more: client, method: status, cfg: missing(0, logging, rarelyRefused), code: 2, says: doubt},
-		"no method":                  {more: client, hypothesis: steps{own}, cfg: missing(0, Program{}, coverage{})},
-		"a log of a persistent program": {
-			more: persistent, method: status, cfg: missing(0, logging, coverage{Errors: 2}), code: 2, says: doubt,
-		},
+		"a killed edge's last call":   {more: client, method: kill, cfg: missing(5, Program{}, restarted)},
+		"calls of a killed edge":      {more: client, method: kill, cfg: missing(12, Program{}, restarted), code: 2, says: doubt},
+		"a gap without a kill":        {more: client, method: kill, cfg: missing(20, Program{}, crashed)},
+		"a gap beside another fault":  {more: client, method: under("dns all down"), cfg: missing(20, Program{}, restarted)},
+		"calls of other servers":      {more: client, method: kill, cfg: missing(40, Program{}, rarely)},
+		"a retry":                     {more: client, method: status, cfg: missing(0, Program{}, coverage{Errors: 2})},
+		"further calls":               {more: client, method: status, cfg: missing(-1, Program{}, coverage{Errors: 2})},
+		"errors beside other servers": {more: client, method: status, cfg: missing(0, Program{}, rarelyRefused)},
+		"no method":                   {more: client, hypothesis: steps{own}, cfg: missing(0, Program{}, coverage{})},
 	})
 }

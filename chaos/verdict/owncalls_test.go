@@ -25,24 +25,24 @@ func every(interval float64) (starts []float64) {
 func TestCallRate(t *testing.T) {
 	results := requestsAt(0.5, 0, 1, 2, 3)
 	for name, test := range map[string]struct {
-		calls    []float64
-		results  []usertraffic.Period
-		down, up int
+		calls   []float64
+		results []usertraffic.Period
+		want    int
 	}{
-		"one call":            {[]float64{0, 1, 2, 3}, results, 1, 1},
-		"two calls":           {[]float64{0, 0.2, 1, 1.2, 2, 2.2, 3, 3.2}, results, 2, 2},
-		"calls that vary":     {[]float64{0, 1, 1.2, 2, 3}, results, 1, 2},
-		"a login":             {[]float64{0, 0.1, 0.2, 1, 2, 3}, results, 1, 1},
-		"a probe's calls":     {[]float64{0, 1, 2, 3, 4.1, 4.2, 4.3, 5}, requestsAt(0.5, 0, 1, 2, 3, 5), 1, 1},
-		"no durations":        {[]float64{0.5, 1.2, 1.4, 2.2, 2.4}, requestsAt(1, 0, 1, 2, 3), 2, 2},
-		"instant results":     {[]float64{0.5, 1.5, 2.5}, requestsAt(0, 1, 2, 3, 5), 1, 1},
-		"a pool":              {every(0.125), requestsAt(1, every(0.125)...), 1, 1},
-		"a pool of 5 calls":   {every(0.025), requestsAt(1, every(0.125)...), 3, 5},
-		"a line that is late": {append(every(0.1), 1.95), requestsAt(0.05, every(0.1)...), 1, 1},
+		"one call":            {[]float64{0, 1, 2, 3}, results, 1},
+		"two calls":           {[]float64{0, 0.2, 1, 1.2, 2, 2.2, 3, 3.2}, results, 2},
+		"calls that vary":     {[]float64{0, 1, 1.2, 2, 3}, results, 1},
+		"a login":             {[]float64{0, 0.1, 0.2, 1, 2, 3}, results, 1},
+		"a probe's calls":     {[]float64{0, 1, 2, 3, 4.1, 4.2, 4.3, 5}, requestsAt(0.5, 0, 1, 2, 3, 5), 1},
+		"no durations":        {[]float64{0.5, 1.2, 1.4, 2.2, 2.4}, requestsAt(1, 0, 1, 2, 3), 2},
+		"instant results":     {[]float64{0.5, 1.5, 2.5}, requestsAt(0, 1, 2, 3, 5), 1},
+		"a pool":              {every(0.125), requestsAt(1, every(0.125)...), 1},
+		"a pool of 5 calls":   {every(0.025), requestsAt(1, every(0.125)...), 3},
+		"a line that is late": {append(every(0.1), 1.95), requestsAt(0.05, every(0.1)...), 1},
 	} {
 		got := callRateOf(requestsAt(0.01, test.calls...), test.results, second(4))
-		if !got.callsEachTime() || got.roundedDown() != test.down || got.roundedUp() != test.up {
-			t.Errorf("%s: got %+v, want from %d to %d", name, got, test.down, test.up)
+		if !got.callsEachTime() || got.callsPerResult() != test.want {
+			t.Errorf("%s: got %+v, want %d", name, got, test.want)
 		}
 	}
 	if got := callRateOf(results, results[:1], second(4)); got.callsEachTime() {

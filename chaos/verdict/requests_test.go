@@ -176,19 +176,25 @@ func TestClientThatReportsItself(t *testing.T) {
 	}
 	elsewhere := reporting(Program{AtEdges: &coverage{}}, fine)
 	refused := Program{AtEdges: &coverage{Requests: 1, Errors: 1}}
-	routine := userprogram.Complaints{New: "request 8"}
+	logAt := func(at float64) userprogram.Log { return userprogram.Log{Line: "warning", At: second(at)} }
 	throttle := inject("a", "fault: calls ec2 throttle").pausing(1, 4)
 	method := steps{timed, own}
 	under := func(fault string) steps { return steps{inject("a", "fault: "+fault).pausing(1, 4), own} }
 	warning := func(atEdges int, reported Config) Config {
-		complaints := userprogram.Complaints{New: "warning", Unusual: "warning", Repeats: 1}
-		return reporting(Program{Complaints: complaints, AtEdges: &coverage{Requests: atEdges}}, reported)
+		return reporting(Program{LastLog: logAt(2), AtEdges: &coverage{Requests: atEdges}}, reported)
 	}
 	retrying := func(retries int, gaps ...usertraffic.Gap) Config {
 		return reporting(Program{AtEdges: &coverage{Requests: fine.Traffic.Requests + retries, Errors: 2, Gaps: gaps}}, fine)
 	}
-	twoWarnings := warning(9999, failedAt(2))
-	twoWarnings.Program.Complaints.Repeats = 2
+	accepting := func(name string, cfg Config) Config {
+		cfg.Accept = []string{name}
+		return cfg
+	}
+	ignoring := retrying(0)
+	ignoring.Program.LastLog = logAt(2)
+	asking := warning(9999, fine)
+	asking.IsAnswered = true
+	const logDoubt = "--accept standard-error"
 	const doubt = "--accept failed-requests"
 	const question = "extensions: [{name: postern, question: true, client: {command: [./orders]}}]"
 	answered := retrying(1)
@@ -198,18 +204,23 @@ func TestClientThatReportsItself(t *testing.T) {
 	checkStories(t, map[string]story{
 		"a warning while a node pauses": {more: client, method: under("process n1 pause"), cfg: warning(9999, fine)},
 		"a warning of a node's client": {
-			more: client, method: under("process n1 pause"), cfg: warning(0, fine), code: 2, says: doubt,
+			more: client, method: under("process n1 pause"), cfg: warning(0, fine), code: 2, says: logDoubt,
 		},
 		"a warning without an edge": {
-			more: client, method: under("process edge1 kill"), cfg: warning(9999, fine), code: 2, says: doubt,
+			more: client, method: under("process edge1 kill"), cfg: warning(9999, fine), code: 2, says: logDoubt,
 		},
-		"a warning under throttling":  {more: client, method: steps{throttle, own}, cfg: warning(9999, fine), code: 2, says: doubt},
-		"a warning after a script":    {more: client, method: steps{deploy, own}, cfg: warning(9999, fine), code: 2, says: doubt},
-		"a warning about a failure":   {more: client, method: under("dns all down"), cfg: warning(9999, failedAt(2))},
-		"more warnings than failures": {more: client, method: under("dns all down"), cfg: twoWarnings, code: 2, says: doubt},
-		"a retry for each error":      {more: client, method: method, cfg: retrying(2)},
-		"too few retries":             {more: client, method: method, cfg: retrying(1), code: 2, says: doubt},
-		"retries in a gap":            {more: client, method: method, cfg: retrying(1, usertraffic.Gap{})},
+		"a warning under throttling": {more: client, method: steps{throttle, own}, cfg: warning(9999, fine), code: 2, says: logDoubt},
+		"a warning after a script":   {more: client, method: steps{deploy, own}, cfg: warning(9999, fine), code: 2, says: logDoubt},
+		"a warning about a failure":  {more: client, method: under("dns all down"), cfg: warning(9999, failedAt(2))},
+		"a warning before the fault": {more: client, method: steps{throttle, own}, cfg: reporting(Program{LastLog: logAt(0.5)}, fine)},
+		"a blank line":               {more: client, method: steps{throttle, own}, cfg: reporting(Program{LastLog: userprogram.Log{At: second(2)}}, fine)},
+		"a warning without a gate":   {more: question, method: steps{throttle}, cfg: asking, says: "to standard error"},
+		"an accepted warning":        {more: client, method: steps{throttle, own}, cfg: accepting("standard-error", warning(9999, fine))},
+		"the name of release 1.7.0":  {more: client, method: steps{throttle, own}, cfg: accepting("failed-requests", warning(9999, fine))},
+		"a log and ignored errors":   {more: client, method: method, cfg: accepting("standard-error", ignoring), code: 2, says: doubt},
+		"a retry for each error":     {more: client, method: method, cfg: retrying(2)},
+		"too few retries":            {more: client, method: method, cfg: retrying(1), code: 2, says: doubt},
+		"retries in a gap":           {more: client, method: method, cfg: retrying(1, usertraffic.Gap{})},
 		"no client of a killed edge": {
 			more: client, method: under("process edge1 kill"), cfg: elsewhere, code: 2, says: "unseen-requests",
 		},
@@ -237,11 +248,7 @@ func TestClientThatReportsItself(t *testing.T) {
 		"a question with a probe":              {more: question, method: method, cfg: retrying(1), code: 2, says: doubt},
 		"a compared question":                  {more: question, method: steps{timed}, cfg: compared, code: 2, says: doubt},
 		"a client of a killed node":            {more: client, method: under("process n1 kill"), cfg: elsewhere},
-		"a pause beside errors": {
-			more: client, method: under("dns all down"), code: 2, says: doubt,
-			cfg: reporting(Program{Complaints: userprogram.Complaints{InPause: "timeout"}, AtEdges: refused.AtEdges}, fine),
-		},
-		"a gap": {more: client, method: method, cfg: reporting(Program{}, fine), says: "own is held", omits: "scope"},
+		"a gap":                                {more: client, method: method, cfg: reporting(Program{}, fine), says: "own is held", omits: "scope"},
 		"an early probe": {
 			more: client, method: steps{own, timed, front}, cfg: reporting(Program{}, fine), code: 2, says: "it last ran before the step",
 		},
@@ -257,15 +264,10 @@ func TestClientThatReportsItself(t *testing.T) {
 		"a deployment script": {more: client, method: steps{throttle, own}, cfg: elsewhere, omits: "scope"},
 		"ignored errors":      {more: client, method: method, cfg: reporting(refused, fine), says: "as curl does without -f"},
 		"reported errors":     {more: client, method: method, cfg: reporting(refused, failedAt(2)), omits: "scope"},
-		"errors on standard error": {
-			more: client, method: method, cfg: reporting(Program{Complaints: userprogram.Complaints{InPause: "timeout"}}, fine),
-			code: 2, says: "--accept failed-requests",
-		},
 		"a log beside errors": {
-			more: client, method: method, cfg: reporting(Program{Complaints: routine, AtEdges: refused.AtEdges}, fine),
-			code: 2, says: "--accept failed-requests",
+			more: client, method: method, cfg: reporting(Program{LastLog: logAt(2), AtEdges: refused.AtEdges}, fine), code: 2, says: logDoubt,
 		},
-		"a log without errors": {more: client, method: method, cfg: reporting(Program{Complaints: routine}, fine)},
+		"a log without errors": {more: client, method: method, cfg: warning(9999, fine)},
 		"a fault that it may have missed": {
 			more: client, method: method, cfg: reporting(Program{UncertainSteps: []string{"a"}}, fine), code: 2, says: "--rate 0",
 		},

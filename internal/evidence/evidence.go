@@ -118,6 +118,15 @@ type Doubt struct {
 	Accepted bool   `json:"accepted"`
 }
 
+// DoubtStandardError names the doubt about a program that reports no failure, but writes to standard error.
+const DoubtStandardError = "standard-error"
+
+// IsAcceptedBy reports whether a name in --accept covers the doubt. Release 1.7.0 reported DoubtStandardError as failed-requests,
+// and its command lines keep working.
+func (d Doubt) IsAcceptedBy(name string) bool {
+	return name == d.Name || name == "failed-requests" && d.Name == DoubtStandardError
+}
+
 // Result is the result of one run of a gate. The zero value is ready for use.
 type Result struct {
 	Requirements []*Requirement `json:"requirements"`
@@ -170,7 +179,7 @@ func (r *Result) Merge(other Result) {
 // Accept marks the doubts that have one of the names as accepted. It affects only the doubts recorded so far.
 func (r *Result) Accept(names []string) {
 	for i := range r.Doubts {
-		if slices.Contains(names, r.Doubts[i].Name) {
+		if slices.ContainsFunc(names, r.Doubts[i].IsAcceptedBy) {
 			r.Doubts[i].Accepted = true
 		}
 	}

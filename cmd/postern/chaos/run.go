@@ -162,9 +162,11 @@ Exit codes:
   1  The hypothesis, a threshold or a guarantee was violated, or a process exited unexpectedly.
   2  Evidence is missing, --accept does not name a doubt, or an error occurred.
 
-Each run of your program is one request, and exit code 0 is a success. Runs can overlap. The program gets the AWS variables of
-the cluster. With --dir and --from, it can call your own API. Its failed requests change the exit code only through a probe,
---threshold or --max-worse. An experiment that postern chaos sweep has saved runs on the cluster of --api or --dir.
+Each run of your program is one request, and exit code 0 is a success; docs/guides/chaos.md has the whole contract. Runs can
+overlap. The program gets the AWS variables of the cluster. With --dir and --from, it can call your own API. Its failed requests
+change the exit code only through a probe, --threshold or --max-worse.
+
+An experiment that postern chaos sweep has saved runs on the cluster of --api or --dir.
 
 An experiment that cuts the leader off for 20 seconds:
 

@@ -30,7 +30,8 @@ func WarnOfUnusedAccepts(g *Globals, accepted []string, result evidence.Result, 
 		known = append(known, doubt.Name)
 	}
 	for _, name := range accepted {
-		if !slices.Contains(known, name) {
+		isCovered := func(doubt evidence.Doubt) bool { return doubt.IsAcceptedBy(name) }
+		if !slices.Contains(others, name) && !slices.ContainsFunc(result.Doubts, isCovered) {
 			Fprintf(g.Stderr, "warning: --accept %q matches nothing in this run%s\n", name, didYouMean(name, known))
 		}
 	}
