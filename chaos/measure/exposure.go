@@ -103,11 +103,10 @@ func (s Summary) UncertainSteps(mayAskNoName bool) (names []string) {
 func (e Effect) mayHaveHitOnlyLoad(mayAskNoName bool) bool {
 	f, _ := fault.Parse(e.Fault)
 	own := e.Services[0]
-	isOfDNS := f.Kind == fault.DNS || fault.PartsOf(slices.Concat(f.On, f.To)...) == fault.PartClients|fault.PartDNS
 	switch {
 	case own.damage.failed > 0, !f.HitsAnyClient():
 		return false
-	case isOfDNS && mayAskNoName:
+	case f.IsOfLookups() && mayAskNoName:
 		// A busy machine can slow a request down too.
 		return !f.Has(fault.Slows) || own.damage.slow == 0
 	}

@@ -33,6 +33,8 @@ type Journal struct {
 	Stopped *Run `json:"stopped,omitempty"`
 	// StoppedBy says who stopped the experiment deliberately.
 	StoppedBy StoppedBy `json:"stopped_by,omitempty"`
+	// HasPersistentClient is true if the experiment's client can keep its connections.
+	HasPersistentClient bool `json:"-"`
 
 	// faultsClearedAt is the time at which the remaining faults were cleared at the end of the experiment.
 	faultsClearedAt time.Time
@@ -226,6 +228,7 @@ func newJournal(e *experiment.Experiment, now time.Time) *Journal {
 		Version: buildinfo.Version + "+postern", Platform: runtime.GOOS + "/" + runtime.GOARCH, Node: host,
 		Experiment: e.Document.Any(), Start: Time(now), Status: Completed,
 		SteadyStates: SteadyStates{During: []*HypothesisCheck{}}, Run: []*Run{}, Rollbacks: []*Run{},
-		senders: &senderLog{},
+		HasPersistentClient: e.Client != nil && e.Client.Persistent,
+		senders:             &senderLog{},
 	}
 }

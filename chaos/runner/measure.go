@@ -58,12 +58,12 @@ func (r *execution) measureRequests(
 	case p.Calls == calls.Own && r.cfg.StartClient != nil:
 		// A program whose requests hang sends few of them, and these are all that there is to judge.
 		if requests == 0 {
-			return 0, inconclusiveError{errors.New("your program reported no request in that time")}
+			return 0, inconclusiveError{errors.New("your program reported no request in that time; lengthen the fault and the pauses, or give it a shorter timeout")}
 		}
 	case requests == 0 && p.Calls == calls.Own:
 		return 0, inconclusiveError{errNoOwnRequest}
 	case requests == 0:
-		return 0, inconclusiveError{fmt.Errorf("there was no call to %s", p.Calls)}
+		return 0, inconclusiveError{fmt.Errorf("there was no call to %s; check that name, and that --rate is not 0", p.Calls)}
 	case requests < measure.MinRequests && p.Period != "":
 		return 0, errTooFewRequests
 	}
@@ -107,7 +107,7 @@ func (r *execution) waitForActionEffect(ctx context.Context) {
 	}
 }
 
-var errNoOwnRequest = errors.New("none of your requests has reached an edge")
+var errNoOwnRequest = errors.New("none of your requests has reached an edge; name your client after --")
 
 // waitForCallStats returns the statistics of a group once the requests that were in flight at the time began have
 // finished, because hanging requests matter most.

@@ -40,7 +40,9 @@ func (d disruption) whyIneffective(j *runner.Journal) string {
 	default:
 		return fmt.Sprintf("it lasted %.1f s, but %s; add pauses: {after: 5}", d.Impact.Duration().Seconds(), advice)
 	}
-	if d.Hits == 0 && (d.Injection == nil || !d.Injection.JudgedByRecovery) {
+	// A pool needs no DNS, and addPoolDoubt lets the user accept that.
+	mayMiss := d.Injection != nil && (d.Injection.JudgedByRecovery || j.HasPersistentClient && d.Injection.Fault.IsOfLookups())
+	if d.Hits == 0 && !mayMiss {
 		return fmt.Sprintf("the fault %q hit nothing: %s", p.Fault, p.Fault.WhyNoHits())
 	}
 	return ""

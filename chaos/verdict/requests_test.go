@@ -194,6 +194,7 @@ func TestClientThatReportsItself(t *testing.T) {
 	ignoring.Program.LastLog = logAt(2)
 	asking := warning(9999, fine)
 	asking.IsAnswered = true
+	const poolDoubt = "--accept unseen-requests"
 	const logDoubt = "--accept standard-error"
 	const doubt = "--accept failed-requests"
 	const question = "extensions: [{name: postern, question: true, client: {command: [./orders]}}]"
@@ -234,6 +235,25 @@ func TestClientThatReportsItself(t *testing.T) {
 			more: client, method: steps{inject("a", "cluster: kill dns1").pausing(1, 4), own}, cfg: reporting(Program{}, fine),
 			code: 2, says: "unseen-requests",
 		},
+		"a pool without a lookup": {
+			more: client, method: under("dns all servfail"), missed: true, cfg: reporting(Program{}, fine), code: 2, says: poolDoubt,
+		},
+		"an accepted pool": {
+			more: client, method: under("dns all servfail"), missed: true, cfg: accepting("unseen-requests", reporting(Program{}, fine)),
+		},
+		"a pool beside the load's lookups": {
+			more: client, method: under("dns all servfail"), cfg: reporting(Program{UncertainSteps: []string{"a"}}, fine),
+			code: 2, says: poolDoubt, omits: "tested nothing",
+		},
+		"a pool with lookups": {more: client, method: under("dns all servfail"), cfg: reporting(Program{}, fine)},
+		"a pool that misses another fault": {
+			more: client, method: under("api all status 503"), missed: true, cfg: accepting("unseen-requests", reporting(Program{}, fine)),
+			code: 2, says: "hit nothing",
+		},
+		"new processes without a lookup": {
+			more: strings.Replace(client, "true", "false", 1), method: under("dns all servfail"), missed: true,
+			cfg: accepting("unseen-requests", reporting(Program{}, fine)), code: 2, says: "hit nothing",
+		},
 		"a pool beside an operation on a node": {
 			more: client, method: steps{inject("a", "cluster: kill n1").pausing(1, 4), own}, cfg: reporting(Program{}, fine),
 		},
@@ -269,7 +289,8 @@ func TestClientThatReportsItself(t *testing.T) {
 		},
 		"a log without errors": {more: client, method: method, cfg: warning(9999, fine)},
 		"a fault that it may have missed": {
-			more: client, method: method, cfg: reporting(Program{UncertainSteps: []string{"a"}}, fine), code: 2, says: "--rate 0",
+			more: client, method: under("links clients edges reset 1%"), cfg: reporting(Program{UncertainSteps: []string{"a"}}, fine),
+			code: 2, says: "--rate 0",
 		},
 		"a fault of another edge": {more: client, method: method, cfg: reporting(Program{MissedSteps: []string{"a"}}, fine), code: 2,
 			says: "--edges 1 | own is not checked"},

@@ -44,11 +44,11 @@ func TestOf(t *testing.T) {
 		},
 		"no calls": {
 			text:     "method: [{type: probe, name: calls, tolerance: [0, 1], provider: {type: postern, errors: edge9}}]",
-			headline: "Not done", says: `The step "calls" could not be performed: there was no call to edge9.`, code: 2,
+			headline: "Not done", says: `The step "calls" could not be performed: there was no call to edge9; check that name, and that --rate is not 0.`, code: 2,
 		},
 		"hypothesis without calls": {
 			text:     "steady-state-hypothesis: {title: x, probes: [{type: probe, name: fast, tolerance: [0, 250], provider: {type: postern, latency: edge9 p99}}]}\n" + step,
-			headline: "Not checked", says: `confirm the hypothesis "x": before the first step, fast: there was no call to edge9.`, code: 2,
+			headline: "Not checked", says: `confirm the hypothesis "x": before the first step, fast: there was no call to edge9; check that name, and that --rate is not 0.`, code: 2,
 		},
 		"step that exits with 7": {
 			text:     "method: [{type: action, name: add, provider: {type: process, path: sh, arguments: [-c, 'echo no proxy >&2; exit 7']}}]",

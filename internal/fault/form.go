@@ -204,6 +204,11 @@ func (f Fault) HitsAnyClient() bool {
 	return f.Kind == DNS && !f.Has(DelaysChanges) || f.IsOnClientLink()
 }
 
+// IsOfLookups reports whether the fault affects only the clients that send DNS queries while it lasts.
+func (f Fault) IsOfLookups() bool {
+	return f.HitsAnyClient() && (f.Kind == DNS || PartsOf(slices.Concat(f.On, f.To)...) == PartClients|PartDNS)
+}
+
 // ActsOnRequests reports whether the fault has its full effect on the first request that meets it. All other
 // faults need time, because the cluster must notice them and react.
 func (f Fault) ActsOnRequests() bool { return f.IsOnClientLink() || f.Kind == Backend || f.Recorded() }
