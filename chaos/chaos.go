@@ -139,8 +139,11 @@ type clusterUnderTest struct {
 
 // CallStats implements runner.Observer.
 func (s clusterUnderTest) CallStats(of string, in calls.Window) calls.Stats {
-	if !calls.IsUserGroup(of) || s.client != nil {
+	if !calls.IsUserGroup(of) {
 		return s.Observer.CallStats(of, in)
+	}
+	if s.client != nil {
+		return s.client.callStats(of, in)
 	}
 	s.users.RecordFinishedRequests(context.Background())
 	return s.Measures.Calls.StatsIn(of, in, s.users.InFlight()...)
@@ -224,18 +227,21 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	defer stop()
 	cluster.HasProgram = cfg.Experiment.JudgesOwnRequests() || cfg.Judged.JudgeThresholds != nil
 	s := clusterUnderTest{Lab: cluster, Observer: observer, network: network}
-	edgeRecord := record
 	var atEdges usertraffic.Collector
-	if cfg.Experiment.Client != nil {
-		s.client = &ownClient{cfg: cfg, cluster: s, ec2: ec2v1.NewEC2Client(conn), abort: ask}
-		edgeRecord = history.New(nil, time.Now, func(l history.Line) {
+	if cfg.Experiment.Client == nil {
+		s.users = usertraffic.NewWatcher(record, cluster.EdgeAdminAddresses)
+	} else {
+		inFlight := &inFlightWatch{measures: observer.Measures}
+		s.users = usertraffic.NewWatcher(record.Beside(func(l history.Line) {
 			atEdges.Add(l)
 			if l.Kind == history.UserRequest {
-				observer.Measures.AddArrival(l.Target, edgeRecord.Epoch().Add(time.Duration(l.Call)*time.Microsecond))
+				observer.Measures.AddArrival(l.Target, record.Epoch().Add(time.Duration(l.Call)*time.Microsecond))
+				inFlight.addFinished(l)
 			}
-		})
+		}), cluster.EdgeAdminAddresses)
+		inFlight.edges = s.users
+		s.client = &ownClient{cfg: cfg, cluster: s, ec2: ec2v1.NewEC2Client(conn), abort: ask, inFlight: inFlight}
 	}
-	s.users = usertraffic.NewWatcher(edgeRecord, cluster.EdgeAdminAddresses)
 	journal, err := runOnProcesses(ctx, asked, cfg, s, shown)
 	if mistake, ok := errors.AsType[*userprogram.Mistake](errors.Join(err, context.Cause(asked))); ok {
 		// Nothing was measured, and the next attempt may use the same directory.
@@ -254,7 +260,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	cfg.Judged.Traffic.Stalls = network.stalls
 	if s.client != nil {
 		cfg.Judged.Program = &s.client.outcome
-		cfg.Judged.Program.AtEdges = atEdges.Coverage(edgeRecord.Epoch())
+		cfg.Judged.Program.AtEdges = atEdges.Coverage(record.Epoch())
 		cfg.Judged.Program.Unanswered = len(s.users.Unfinished())
 	}
 	result := observer.Judge(cfg.Experiment, journal, cfg.Judged)

@@ -51,6 +51,8 @@ func refusesShare(percent int) harm { return harm(fmt.Sprintf("api all status 50
 // virtualClient describes a program that runs in virtual time.
 type virtualClient struct {
 	isPersistent bool
+	// isConcurrent is true if a persistent program does not wait for a request before it sends the next.
+	isConcurrent bool
 	// interval is the time between two runs, or the pause between two requests of a persistent program.
 	interval         time.Duration
 	retries          int
@@ -86,6 +88,7 @@ type virtualRun struct {
 	log    []loggedRequest
 	// The fault lasted from from until to, and the program ran until stopped.
 	from, to, stopped time.Time
+	sentDuringFault   int
 }
 
 // virtualWorld is the cluster and the host of a virtual client. It implements runner.Cluster and userprogram.Host.
@@ -106,7 +109,9 @@ type virtualWorld struct {
 	refused, spoiled int
 	attempts         int
 	answered         []usertraffic.Period
-	healed           sync.WaitGroup
+	// delayed holds the attempts that an edge has delayed.
+	delayed []history.Line
+	healed  sync.WaitGroup
 }
 
 func (w *virtualWorld) InjectFault(_ context.Context, f fault.Fault, lasts time.Duration) (*runner.Injection, error) {
@@ -177,18 +182,38 @@ func (w *virtualWorld) loop(ctx context.Context, cmd *exec.Cmd) error {
 	for range w.client.bannerLines {
 		fmt.Fprintln(cmd.Stdout, "> node client.js")
 	}
-	for sched.Sleep(ctx, w.client.interval) {
+	var printing sync.Mutex
+	request := func() {
 		r := w.send(ctx, cmd.Stderr)
 		r.hasFailed = r.hasFailed && !w.client.ignoresStatus
 		stream := cmd.Stdout
 		if r.hasFailed && w.client.hidesFailures {
 			stream = cmd.Stderr
 		}
+		printing.Lock()
+		defer printing.Unlock()
 		if ctx.Err() == nil {
 			fmt.Fprintln(stream, map[bool]string{false: "ok", true: "error"}[r.hasFailed], r.end.Sub(r.start).Seconds(), "s")
 		}
 	}
+	var running sync.WaitGroup
+	defer running.Wait()
+	for sched.Sleep(ctx, w.client.interval) {
+		running.Go(request)
+		if !w.client.isConcurrent {
+			running.Wait()
+		}
+	}
 	return nil
+}
+
+func (*virtualWorld) RecordFinishedRequests(context.Context) {}
+
+// InFlight returns the attempts that the edges are delaying.
+func (w *virtualWorld) InFlight() []history.Line {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(w.delayed), func(l history.Line) bool { return l.Return < w.recorder.Now() })
 }
 
 // send performs one request, and logs it. A request that is interrupted has failed.
@@ -248,6 +273,8 @@ func (w *virtualWorld) attempt() (took time.Duration, isHit bool) {
 	case !w.isFaulty(time.Now()):
 		w.answered = append(w.answered, usertraffic.Period{From: time.Now(), To: time.Now().Add(took)})
 		return took, false
+	case w.injected.Effect == fault.Slow:
+		return took + w.drawDelay(), false
 	case kind == hangsAll:
 		w.refused++
 		return w.client.timeout, true
@@ -260,6 +287,20 @@ func (w *virtualWorld) attempt() (took time.Duration, isHit bool) {
 	}
 	w.refused++
 	return took, true
+}
+
+// drawDelay returns the delay of an attempt under a slow fault. The caller holds w.mu.
+func (w *virtualWorld) drawDelay() time.Duration {
+	w.run.sentDuringFault++
+	if 100*w.random.Float64() >= w.injected.Percent {
+		return 0
+	}
+	if w.injected.Kind == fault.API {
+		everyRequest.DrawFor(&http.Request{}, w.tally)
+		now := w.recorder.Now()
+		w.delayed = append(w.delayed, history.Line{Call: now, Return: now + (w.injected.Time + printTime).Microseconds()})
+	}
+	return w.injected.Time
 }
 
 // seenAtEdges returns what the edges would report.
@@ -321,12 +362,13 @@ func runVirtually(t *testing.T, f virtualFault, c virtualClient, gate virtualGat
 		w.load = Config{Experiment: e}.newSockets(w.recorder, nil, nil)
 		phase := drawTime(w.random, 0, c.interval)
 		own := &ownClient{cluster: clusterUnderTest{Observer: observer}, abort: func(err error) { t.Error(err) }}
+		own.inFlight = &inFlightWatch{edges: w, measures: observer.Measures}
 		own.cfg.Experiment = e
 		own.cfg.Enter = func(context.Context, userprogram.Place) (userprogram.Host, error) { return w, nil }
 		journal, err := runner.Execute(t.Context(), runner.Config{
 			Experiment: e,
 			Cluster:    w,
-			Observer:   observer,
+			Observer:   clusterUnderTest{Observer: observer, client: own},
 			Measures:   observer.Measures,
 			Watch:      own.watch,
 			StartClient: func(ctx context.Context, c experiment.Client) (func(*runner.Journal), error) {

@@ -56,9 +56,9 @@ func IsCountedCall(l history.Line) bool {
 // RequestTimeout is how long clients wait for an answer.
 const RequestTimeout = 5 * time.Second
 
-// userRequestTimeout is the age at which an unfinished request of the user counts as failed. It exceeds the default
+// UserRequestTimeout is the age at which an unfinished request of the user counts as failed. It exceeds the default
 // integration timeout of 29 seconds, so that a slow response is not mistaken for an error.
-const userRequestTimeout = 30 * time.Second
+const UserRequestTimeout = 30 * time.Second
 
 // Add counts a request. A request without a response counts as slower than RequestTimeout, even if the connection
 // was refused at once, so that failures do not improve the latency. A line with a Status has a response, and counts
@@ -219,7 +219,7 @@ func (t *Tally) StatsIn(name string, w Window, waiting ...history.Line) (s Stats
 	for _, l := range waiting {
 		switch {
 		case !IsCountedCall(l) || !slices.Contains(groupsOf(l), name) || !w.Contains(sampleOf(l)):
-		case l.Kind == history.UserRequest && l.Duration() > userRequestTimeout:
+		case l.Kind == history.UserRequest && l.Duration() > UserRequestTimeout:
 			s.Add(l)
 			if s.Readings != nil {
 				s.Readings.Certain.Add(l)

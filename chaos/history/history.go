@@ -337,6 +337,11 @@ func New(out io.WriteCloser, now func() time.Time, also func(Line)) *Recorder {
 	return &Recorder{epoch: now(), now: now, out: bufio.NewWriterSize(out, 64<<10), file: out, onLine: also}
 }
 
+// Beside starts a second history with the same clock, whose lines are only passed to also.
+func (r *Recorder) Beside(also func(Line)) *Recorder {
+	return &Recorder{epoch: r.epoch, now: r.now, onLine: also}
+}
+
 // Epoch is when the history began.
 func (r *Recorder) Epoch() time.Time { return r.epoch }
 

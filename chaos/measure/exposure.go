@@ -23,6 +23,27 @@ func (s *Set) AddArrival(edge string, at time.Time) {
 	s.arrivals[edge] = append(s.arrivals[edge], s.Offset(at))
 }
 
+// LongestUnseenWait returns how long a request of a window may have been waiting at a time, because a fault delays it where no edge
+// can see it. It assumes that no request waits for longer than calls.UserRequestTimeout.
+func (s *Set) LongestUnseenWait(in calls.Window, now int64) (longest time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, start := range s.faultStarts {
+		// Parse fails only for an operation such as a restart, which has no delay.
+		f, _ := fault.Parse(start.Value)
+		if !f.Has(fault.Slows) || f.Kind != fault.Calls && !usertraffic.CanActUnseen(start) {
+			continue
+		}
+		delay := min(f.Time+f.Jitter+slowMargin, calls.UserRequestTimeout)
+		oldest := calls.Sample{Sent: max(start.Call, now-delay.Microseconds()), Ended: now}
+		hadEnded := func(end history.Line) bool { return end.Key == start.Key && end.Call < oldest.Sent }
+		if in.Contains(oldest) && !slices.ContainsFunc(s.faultEnds, hadEnded) {
+			longest = max(longest, oldest.Latency())
+		}
+	}
+	return longest
+}
+
 // hasMissed reports whether the requests of a service went around a fault that they could have met.
 func (s *Set) hasMissed(f Fault, service ServiceEffect) bool {
 	mayHaveMet := func(start history.Line) bool {

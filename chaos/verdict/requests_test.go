@@ -245,6 +245,9 @@ func TestClientThatReportsItself(t *testing.T) {
 			more: client, method: under("dns all servfail"), cfg: reporting(Program{UncertainSteps: []string{"a"}}, fine),
 			code: 2, says: poolDoubt, omits: "tested nothing",
 		},
+		"overdue requests": {
+			more: client, method: method, cfg: reporting(Program{Overdue: 2}, fine), code: 2, says: "--accept unfinished-requests",
+		},
 		"a pool with lookups": {more: client, method: under("dns all servfail"), cfg: reporting(Program{}, fine)},
 		"a pool that misses another fault": {
 			more: client, method: under("api all status 503"), missed: true, cfg: accepting("unseen-requests", reporting(Program{}, fine)),
