@@ -208,13 +208,18 @@ func (t *Tally) StatsOf(name string, waiting ...history.Line) Stats {
 
 // StatsIn is like StatsOf, for the requests of a window.
 func (t *Tally) StatsIn(name string, w Window, waiting ...history.Line) (s Stats) {
+	// Only the result of a request shows to which fault it belongs, so the requests in flight use w itself.
+	finished := w
+	if w.Attribute != nil {
+		finished = w.Among(t.SamplesOf(name))
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if log := t.byGroup[name]; log != nil {
-		s = log.statsIn(w)
+		s = log.statsIn(finished)
 	}
 	if IsUserGroup(name) {
-		s = t.users.statsOf(name, w, waiting)
+		s = t.users.statsOf(name, finished, waiting)
 	}
 	for _, l := range waiting {
 		switch {

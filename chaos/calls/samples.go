@@ -54,15 +54,30 @@ type Window struct {
 	From, To int64
 	// IsFaulty adds the requests that were in flight at From or at To, because a fault in the window can have affected them.
 	IsFaulty bool
+	// Attribute, if set, gets all requests of a group, and returns a test for the requests that belong to the window's fault.
+	Attribute func(group []Sample) func(Sample) bool
+
+	// belongs is the result of Attribute, once Among has been called.
+	belongs func(Sample) bool
 }
+
+// Among returns the window for one group of requests. Only such a window omits the requests that belong to another fault.
+func (w Window) Among(group []Sample) Window {
+	if w.Attribute != nil {
+		w.belongs = w.Attribute(group)
+	}
+	return w
+}
+
+func (w Window) isWhole() bool { return w.From == 0 && w.To == 0 }
 
 // Contains reports whether the window selects a request.
 func (w Window) Contains(s Sample) bool {
 	switch {
-	case w == Window{}:
+	case w.isWhole():
 		return true
 	case w.IsFaulty:
-		return s.Ended >= w.From && s.Sent < w.To
+		return s.Ended >= w.From && s.Sent < w.To && (w.belongs == nil || w.belongs(s))
 	}
 	return s.Sent >= w.From && s.Ended < w.To
 }
@@ -74,7 +89,7 @@ type requestLog struct {
 }
 
 func (l *requestLog) statsIn(w Window) (s Stats) {
-	if w == (Window{}) {
+	if w.isWhole() {
 		return l.total
 	}
 	for _, sample := range l.samples {

@@ -60,6 +60,7 @@ func (l *Lab) InjectFault(ctx context.Context, f fault.Fault, lasts time.Duratio
 	if err != nil {
 		return nil, err
 	}
+	l.awaitDueFaults(ctx)
 	metTraffic := func() bool { return false }
 	if in.IsTotalOutage() && l.FollowOutage != nil {
 		metTraffic = l.FollowOutage(ctx, in)
@@ -113,6 +114,31 @@ func (l *Lab) InjectFault(ctx context.Context, f fault.Fault, lasts time.Duratio
 	return injection, nil
 }
 
+// maxHandoverWait limits how long the end of one fault may delay the next fault.
+const maxHandoverWait = 250 * time.Millisecond
+
+// awaitDueFaults lets the faults on requests whose time is over end before the next fault begins. A request then gets at most one of
+// the two faults, and its time shows which.
+func (l *Lab) awaitDueFaults(ctx context.Context) {
+	l.mu.Lock()
+	faults := slices.Collect(maps.Values(l.activeFaults))
+	l.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, maxHandoverWait)
+	defer cancel()
+	for _, earlier := range faults {
+		if earlier.isDue() && earlier.injection.Fault.ActsOnRequests() {
+			select {
+			case <-earlier.done:
+			case <-ctx.Done():
+			}
+		}
+	}
+}
+
+func (h *activeFault) isDue() bool {
+	return h.duration > 0 && time.Since(h.injection.Began) >= h.duration
+}
+
 // announceSuccessor marks the faults that a later fault replaces, and returns those whose time is not yet over. The other faults
 // are ending anyway, but the supervisor may get the later fault first.
 func (l *Lab) announceSuccessor(later fault.Fault) (cutShort []*activeFault) {
@@ -123,7 +149,7 @@ func (l *Lab) announceSuccessor(later fault.Fault) (cutShort []*activeFault) {
 			continue
 		}
 		earlier.hasSuccessor.Store(true)
-		if earlier.duration == 0 || time.Since(earlier.injection.Began) < earlier.duration {
+		if !earlier.isDue() {
 			cutShort = append(cutShort, earlier)
 		}
 	}

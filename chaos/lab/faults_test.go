@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/posternhq/postern/chaos/history"
@@ -112,7 +113,7 @@ func TestRunReplacesItsOwnFault(t *testing.T) {
 
 // The supervisor can get the next step of a ramp before the end of the previous step.
 func TestFaultThatEndsOnTimeIsNotReplaced(t *testing.T) {
-	l, _ := newLab(supervision.Held{EndedBy: supervision.ReplacedBy("api a slow 2s")})
+	l, _ := newLab(supervision.Held{EndedBy: supervision.ReplacedBy("function a slow 2s")})
 	hasBegun := make(chan struct{})
 	l.FollowOutage = func(context.Context, fault.Fault) func() bool {
 		return func() bool {
@@ -120,11 +121,30 @@ func TestFaultThatEndsOnTimeIsNotReplaced(t *testing.T) {
 			return false
 		}
 	}
-	first := inject(t, l, "api a down", time.Nanosecond)
-	inject(t, l, "api a slow 2s", 0)
+	first := inject(t, l, "function a down", time.Nanosecond)
+	inject(t, l, "function a slow 2s", 0)
 	close(hasBegun)
 	<-first.done
 	if first.err != nil || first.injection.Replacement() != nil {
 		t.Errorf("got %v, and the replacement %v", first.err, first.injection.Replacement())
 	}
+}
+
+func TestNextFaultWaitsForTheEndOfADueFault(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := newLab(supervision.Held{})
+		l.FollowOutage = func(context.Context, fault.Fault) func() bool {
+			return func() bool {
+				time.Sleep(maxHandoverWait / 2)
+				return false
+			}
+		}
+		lasting := inject(t, l, "api b down", time.Hour)
+		first := inject(t, l, "function a down", time.Second)
+		time.Sleep(time.Second)
+		second := inject(t, l, "api a status 503 first 2", 0)
+		if waited := second.began.Sub(first.began) - time.Second; waited != maxHandoverWait/2 || lasting.isDue() {
+			t.Errorf("the next fault waited for %v", waited)
+		}
+	})
 }

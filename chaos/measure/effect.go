@@ -140,7 +140,7 @@ func (s *Set) effectOf(f Fault, samples map[string][]calls.Sample, horizon int64
 			figures := figuresOf(s.Calls.StatsIn(service.Group, w))
 			if effect.IsAtClient && figures.Max != nil {
 				// A program knows how long its failures took, and a longer timeout shows nowhere else.
-				figures.Max = &Latency{Time: staleness.Duration(longestIn(w, all))}
+				figures.Max = &Latency{Time: staleness.Duration(longestIn(w.Among(all), all))}
 			}
 			if figures.Requests >= MinRequests {
 				figures.Rate = rateIn(w, all, service.Group != calls.Own)

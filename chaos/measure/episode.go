@@ -1,7 +1,6 @@
 package measure
 
 import (
-	"maps"
 	"slices"
 	"strconv"
 
@@ -89,15 +88,13 @@ func (f Fault) joinedWith(later Fault) Fault {
 	return f.endingAt(max(f.During().To, later.During().To))
 }
 
-// endingAt returns a copy of the fault with the given end.
+// endingAt returns a copy of the fault with the given end, to which every request of that time belongs.
 func (f Fault) endingAt(end int64) Fault {
-	f.Periods = maps.Clone(f.Periods)
-	if during := f.During(); during.To != end {
-		during.To = end
-		f.Periods[experiment.PeriodDuring] = during
-		delete(f.Periods, experiment.PeriodAfter)
+	changed := f.withDuring(calls.Window{From: f.During().From, To: end, IsFaulty: true})
+	if end != f.During().To {
+		delete(changed.Periods, experiment.PeriodAfter)
 	}
-	return f
+	return changed
 }
 
 func endedBefore(horizon int64, samples map[string][]calls.Sample) map[string][]calls.Sample {

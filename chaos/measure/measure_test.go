@@ -3,6 +3,7 @@ package measure
 import (
 	"fmt"
 	"math"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -176,7 +177,7 @@ func TestPeriodsOfSeveralFaults(t *testing.T) {
 		{"back to back", []Step{step(2, 4.02), step(4, 6.02), step(6, 8)}, window(0, 2), calls.Window{}},
 	} {
 		got := (&Set{Epoch: epoch}).Faults(test.steps)[1].Periods
-		if got[experiment.PeriodBefore] != test.before || got[experiment.PeriodAfter] != test.after {
+		if !reflect.DeepEqual(got[experiment.PeriodBefore], test.before) || !reflect.DeepEqual(got[experiment.PeriodAfter], test.after) {
 			t.Errorf("%s: got %v, want %v before and %v after", test.name, got, test.before, test.after)
 		}
 	}

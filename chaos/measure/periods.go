@@ -83,7 +83,7 @@ func (s *Set) Faults(steps []Step) []Fault {
 	for i := range faults {
 		faults[i].findPeriods(parts, faults[:i], faults[i+1:])
 	}
-	return faults
+	return withHandovers(faults)
 }
 
 func (f *Fault) findPeriods(parts []calls.Window, earlier, later []Fault) {

@@ -1,0 +1,96 @@
+package measure
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/posternhq/postern/chaos/calls"
+	"github.com/posternhq/postern/chaos/experiment"
+	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/internal/fault"
+)
+
+// A handover is the change from one fault to the next, as between two steps of a ramp.
+//
+// Starting and clearing a fault takes time, and so does a request. Some requests therefore overlap both faults, and the history does
+// not say which fault affected them. Such a request belongs to the earlier fault if it was already late when the later fault began.
+// Otherwise it belongs to no fault, so that a harmless step is not blamed for the 503s of its neighbor.
+type handover struct{ earlier, later Fault }
+
+// hasSuccessor reports whether a later fault began when f was over, or was being cleared.
+func (f Fault) hasSuccessor(later Fault) bool {
+	from := later.During().From
+	return from > f.During().To-minPeriod && from >= f.During().From+minPeriod
+}
+
+// withHandovers returns faults of which no two that follow each other share a time or a request. The faults are sorted by their start.
+func withHandovers(faults []Fault) []Fault {
+	divided := slices.Clone(faults)
+	for i, f := range faults {
+		var into, out *handover
+		for _, earlier := range faults[:i] {
+			if earlier.hasSuccessor(f) && (into == nil || earlier.During().To > into.earlier.During().To) {
+				into = &handover{earlier: earlier, later: f}
+			}
+		}
+		during := f.During()
+		if next := slices.IndexFunc(faults, f.hasSuccessor); next >= 0 {
+			out = &handover{earlier: f, later: faults[next]}
+			during.To = min(during.To, out.later.During().From)
+		}
+		during.Attribute = func(group []calls.Sample) func(calls.Sample) bool {
+			_, isTakenOver := into.divide(group)
+			isKept, _ := out.divide(group)
+			return func(s calls.Sample) bool { return isTakenOver(s) && isKept(s) }
+		}
+		divided[i] = f.withDuring(during)
+	}
+	return divided
+}
+
+// divide returns the tests for whether a request of a group may belong to the earlier fault, and to the later fault. A nil handover
+// excludes no request.
+func (h *handover) divide(group []calls.Sample) (isOfEarlier, isOfLater func(calls.Sample) bool) {
+	isShared := func(s calls.Sample) bool {
+		return h != nil && s.Sent < h.earlier.During().To && s.Ended >= h.later.During().From
+	}
+	if !slices.ContainsFunc(group, isShared) {
+		always := func(calls.Sample) bool { return true }
+		return always, always
+	}
+	usual := normalLatency(h.earlier, group)
+	if usual == Ongoing {
+		usual = slowMargin
+	}
+	wasLate := func(s calls.Sample) bool { return h.later.During().From-s.Sent > usual.Microseconds() }
+	laterFails := slices.ContainsFunc(group, func(s calls.Sample) bool {
+		return s.IsError() && h.later.During().Contains(s) && !isShared(s)
+	})
+	mayBreakWaiting := laterFails && slices.ContainsFunc(h.later.starts, breaksConnections)
+	isOfEarlier = func(s calls.Sample) bool {
+		return !isShared(s) || wasLate(s) && !(s.IsError() && mayBreakWaiting)
+	}
+	earlierFails := slices.ContainsFunc(group, func(s calls.Sample) bool {
+		return s.IsError() && h.earlier.During().Contains(s) && isOfEarlier(s)
+	})
+	// A failure must not vanish if it is the only sign of the faults, as when the later fault has `first 1`.
+	isOfLater = func(s calls.Sample) bool {
+		return !isShared(s) || s.IsError() && !earlierFails && !laterFails
+	}
+	return isOfEarlier, isOfLater
+}
+
+// breaksConnections reports whether a fault can fail a request that is already waiting. The other faults select a request when it
+// arrives.
+func breaksConnections(start history.Line) bool {
+	// Parse fails only for an operation such as a restart.
+	f, _ := fault.Parse(start.Value)
+	return f.IsTotalOutage() || !f.Recorded() && f.Kind != fault.Backend
+}
+
+// withDuring returns a copy of the fault with another period "during".
+func (f Fault) withDuring(during calls.Window) Fault {
+	f.Periods = maps.Clone(f.Periods)
+	f.Periods[experiment.PeriodDuring] = during
+	return f
+}
