@@ -24,9 +24,11 @@ const (
 // Answer says in plain words what clients noticed, with a line for each episode that they noticed. The user's program comes first.
 func (s Summary) Answer() []string {
 	lines := []string{}
-	isSimple := len(s.Effects) == 1 && (s.program == nil || s.program.failedEarly == 0)
+	// The sentence about a program and a single fault can state the total itself.
+	needsTotal := s.own != nil && (!s.own.isAtClient || s.own.failedEarly > 0 || len(s.Effects) != 1)
+	isSimple := len(s.Effects) == 1 && !needsTotal
 	for _, e := range s.episodes {
-		switch parts, wasNoticed := e.describe(s.program, isSimple); {
+		switch parts, wasNoticed := e.describe(s.own, isSimple); {
 		case len(parts) == 0:
 			return lines
 		case isSimple:
@@ -41,8 +43,8 @@ func (s Summary) Answer() []string {
 	if len(lines) > maxAnsweredFaults+1 {
 		lines = append(lines[:maxAnsweredFaults], "The report has the effects of the later faults.")
 	}
-	if s.program != nil && !isSimple {
-		lines = slices.Insert(lines, 0, s.program.describeRun())
+	if needsTotal {
+		lines = slices.Insert(lines, 0, s.own.describeRun())
 	}
 	for _, e := range s.Effects {
 		if e.ReplacedBy != "" {
@@ -57,7 +59,7 @@ func (s Summary) Answer() []string {
 
 // describe returns the text about the user's program, if there is one, and the text about the other clients.
 // isWholeRun is true if the text stands for the whole run.
-func (e Effect) describe(program *programTotals, isWholeRun bool) (parts []string, wasNoticed bool) {
+func (e Effect) describe(program *ownTotals, isWholeRun bool) (parts []string, wasNoticed bool) {
 	prefix := ""
 	if e.hasProgram() {
 		var text string
@@ -80,7 +82,7 @@ func (e Effect) describeServices() (text string, wasNoticed bool) {
 		case s.Recovery.State == NotExposed:
 			sentences = append(sentences, wording.Capitalized(s.Label)+" bypassed DNS, so they do not show the fault's effect.")
 		case said != "" && !s.IsIncomplete:
-			sentences = append(sentences, said+s.describeLateRecovery(e))
+			sentences = append(sentences, said+s.describeLateRecovery(e)+s.describePeriods())
 		case s.Recovery.State == RecoveryUnknown || s.wasSlowAlready():
 			unknown = append(unknown, s.Label)
 		case s.describeStaleness() != "":
@@ -136,7 +138,7 @@ func (s ServiceEffect) describeDamage() string {
 			verb = strings.TrimPrefix(s.Label, "your ") + " " + verb
 		}
 		total := fmt.Sprint(d.requests)
-		if s.Group == calls.Own && len(clauses) == 0 {
+		if s.Group == calls.Own && len(clauses) == 0 && d.failed == 0 {
 			total = "your " + total
 		}
 		clauses = append(clauses, fmt.Sprintf("%d of %s %s", count, total, verb))

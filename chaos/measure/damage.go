@@ -10,6 +10,8 @@ import (
 // damage describes the requests of one service from the start of a fault until its end, or until they recovered if that was later.
 type damage struct {
 	requests, failed int
+	// failedAfter counts the failed requests that were sent after the fault's end.
+	failedAfter int
 	// slow counts the successful requests that were slower than usual.
 	slow int
 	// median and slowest are latencies of the successful requests.
@@ -41,6 +43,9 @@ func damageOf(f Fault, r Recovery, all []calls.Sample) (d damage) {
 	for _, s := range samples {
 		d.requests++
 		lastResponse = max(lastResponse, s.Ended)
+		if s.IsError() && !f.During().Contains(s) {
+			d.failedAfter++
+		}
 		if s.IsError() {
 			d.failed++
 			continue

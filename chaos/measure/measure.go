@@ -82,8 +82,8 @@ type Summary struct {
 	Failures Failures
 
 	episodes []episode
-	// program is nil unless the user's program has reported its requests.
-	program *programTotals
+	// own is nil unless the user's program has reported its requests, or the edges have seen one of the user's requests fail.
+	own *ownTotals
 }
 
 // maxEffects limits the faults that a Summary describes, because each costs a pass over the history.
@@ -109,15 +109,17 @@ func (s *Set) Summary(steps []Step) Summary {
 		summary.Effects = append(summary.Effects, s.effectOf(f, samples, Ongoing))
 	}
 	summary.episodes = s.episodesOf(faults, samples)
-	if s.hasClient.Load() {
-		summary.program = totalsOf(samples[calls.Own], faults)
-		summary.program.hasExited = s.hasClientExited.Load()
+	own := totalsOf(samples[calls.Own], faults)
+	own.isAtClient = s.hasClient.Load()
+	own.hasExited = s.hasClientExited.Load()
+	if own.isAtClient || own.failed > 0 {
+		summary.own = own
 	}
 	return summary
 }
 
 // HasProgram reports whether the user's program has reported its own requests.
-func (s Summary) HasProgram() bool { return s.program != nil }
+func (s Summary) HasProgram() bool { return s.own != nil && s.own.isAtClient }
 
 // LacksUserRequests reports whether a fault can have stopped or delayed the user's requests unseen.
 func (s Summary) LacksUserRequests() bool {

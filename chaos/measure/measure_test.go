@@ -3,8 +3,11 @@ package measure
 import (
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"reflect"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -230,18 +233,21 @@ func TestAnswer(t *testing.T) {
 	}
 	for want, respond := range map[string]func(int64) response{
 		"Your requests were not affected.":                                    failing(0, 0),
-		"Your requests stopped for 1.51s, and 15 of 50 failed.":               failing(5000, 6500),
 		"Your requests stopped for 4.96s, and 49 of 50 hung for up to 4.96s.": stalled(5000, 10_000),
 		"Your requests slowed from 10ms to 50ms.":                             slowed(5000, 10_000, 40),
-		"10 of your 50 requests failed.":                                      everyFifth(response{fails: true}),
 		"10 of your 50 requests took longer than usual, up to 310ms.":         everyFifth(response{extraMs: 300}),
 		"Your requests kept succeeding, and the slowest took 310ms.":          slowed(7000, 7100, 300),
 		"1 of your 50 requests hung for up to 2.01s.":                         slowed(7000, 7100, 2000),
 		"The effect on your requests could not be measured.":                  silent(5000, 12_000),
 
-		"Your requests stopped for 8.01s, and 80 of 81 failed. They recovered only 3.06s after the fault.": failing(5000, 13_000),
+		`At the edges, 15 of your 200 requests failed. Under "": Your requests stopped for 1.51s, and 15 of 50 failed.`: failing(5000, 6500),
+
+		`At the edges, 10 of your 200 requests failed. Under "": 10 of 50 requests failed.`: everyFifth(response{fails: true}),
+
+		`At the edges, 80 of your 200 requests failed. Under "": Your requests stopped for 8.01s, and 80 of 81 failed. ` +
+			"They recovered only 3.06s after the fault. Of the failures, 50 came during the fault and 30 after it.": failing(5000, 13_000),
 	} {
-		if got := record(respond).Summary([]Step{step(5, 10)}).Answer(); !slices.Equal(got, []string{want}) {
+		if got := strings.Join(record(respond).Summary([]Step{step(5, 10)}).Answer(), " "); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -313,9 +319,10 @@ func TestAnswerAboutAProgram(t *testing.T) {
 	}{
 		{failing(0, 0), false, "None of your 200 requests failed."},
 		{failing(5000, 9100), false, "41 of your 200 requests failed, for 4.01s."},
-		{failing(5000, 20_000), true, "150 of your 200 requests failed, for 14.91s. They had not recovered 9.96s after the fault."},
+		{failing(5000, 20_000), true, "150 of your 200 requests failed, for 14.91s. They had not recovered 9.96s after the fault. " +
+			"Of the failures, 50 came during the fault and 100 after it."},
 		{failing(4000, 6000), false, `20 of your 200 requests failed, 10 of them before any fault. ` +
-			`Under "a": 10 of your 50 requests failed, for 910ms.`},
+			`Under "a": 10 of 50 requests failed, for 910ms.`},
 		{slowed(5000, 10_000, 40), false, "None of your 200 requests failed, but they slowed from 10ms to 50ms."},
 		{stalled(5000, 10_000), false, "None of your 200 requests failed, but 49 took longer than usual, up to 4.96s."},
 		{stalled(5000, 10_000), true, "None of your 200 requests failed, but up to 4.96s passed between two results."},
@@ -353,8 +360,32 @@ func TestAnswerCountsEachFailureOnce(t *testing.T) {
 		{5, failing(2000, 9000), `Under "a" and "b": Your requests stopped for 7.01s, and 70 of 100 failed.`},
 	} {
 		got := record(c.respond).Summary([]Step{named("a", 2, c.endOfFirst), named("b", 8, 12)}).Answer()
-		if !slices.Equal(got, []string{c.want}) {
+		if len(got) != 2 || !strings.HasPrefix(got[1], c.want) {
 			t.Errorf("got %q, want %q", got, c.want)
+		}
+	}
+}
+
+func TestAnswerHasOneTotalAndItsParts(t *testing.T) {
+	total := regexp.MustCompile(`(\d+) of your 200 requests failed`)
+	part := regexp.MustCompile(`(\d+) of (them before|\d+ (requests )?failed)`)
+	for seed := range uint64(200) {
+		r := rand.New(rand.NewPCG(seed, 6))
+		outage := func() func(int64) response {
+			from := r.Int64N(19_000)
+			return failing(from, from+100+r.Int64N(5000))
+		}
+		second := 6 + 8*r.Float64()
+		steps := []Step{step(3, 6), step(second, second+2)}
+		target := []string{history.AtClient, "edge1"}[seed%2]
+		answer := strings.Join(recordAt(target, false, both(outage(), outage())).Summary(steps).Answer(), " ")
+		sum := 0
+		for _, match := range part.FindAllStringSubmatch(answer, -1) {
+			count, _ := strconv.Atoi(match[1])
+			sum += count
+		}
+		if totals := total.FindAllStringSubmatch(answer, -1); len(totals) != 1 || totals[0][1] != strconv.Itoa(sum) {
+			t.Errorf("seed %d: the parts add up to %d in %q", seed, sum, answer)
 		}
 	}
 }
@@ -365,7 +396,7 @@ func TestUnseenRequestsGetNoFigures(t *testing.T) {
 	summary := s.Summary([]Step{step(5, 10)})
 	during := summary.Effects[0].Services[0].Periods[experiment.PeriodDuring]
 	if during.P50 != nil || during.ErrorPercent != nil || !summary.LacksUserRequests() ||
-		!strings.Contains(summary.Answer()[0], "could not be") {
+		!strings.Contains(summary.Answer()[1], "could not be") {
 		t.Errorf("got the figures %+v and the answer %q, want none", during, summary.Answer())
 	}
 }
@@ -397,7 +428,7 @@ func TestAnswersAboutUnusualRuns(t *testing.T) {
 		"stopped for 14.91s, and 150 of 150 failed.": record(failing(5000, 20_000)).Summary([]Step{lasting}),
 		"stopped for 1.01s, and 10 of 150 failed.":   record(failing(5000, 6000)).Summary([]Step{lasting}),
 		"stopped for 1.91s, and 20 of 20 failed.":    record(both(failing(5000, 7000), silent(7000, 20_000))).Summary(one),
-		"1 of your 50 requests failed.":              record(both(silent(0, 5000), failing(7000, 7100))).Summary(one),
+		"1 of 50 requests failed.":                   record(both(silent(0, 5000), failing(7000, 7100))).Summary(one),
 		"They recovered only 3.06s after":            record(slowed(5000, 13_000, 150)).Summary(one),
 		"Some were still slower 10.11s after":        record(slowed(5000, 20_000, 150)).Summary(one),
 		`Under "": Your requests slowed`:             record(slowed(2000, 12_000, 300)).Summary([]Step{slowdown, step(8, 12)}),

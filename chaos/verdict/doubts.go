@@ -9,7 +9,6 @@ import (
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/runner"
 	"github.com/posternhq/postern/chaos/usertraffic"
-	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/evidence"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/requestclass"
@@ -56,10 +55,9 @@ func judgedPeriod(j *runner.Journal) usertraffic.Period {
 
 func addFailureDoubt(result *evidence.Result, j *runner.Journal, seen *usertraffic.Coverage) {
 	if failed := untoleratedErrors(j, seen, judgedPeriod(j)); failed > 0 {
-		result.AddDoubt("failed-requests", "%d of your %s failed, and no probe tolerates that. "+
-			"Add --threshold 'own errors during < 5%%' or 'own recovery < 15s', or a probe such as "+
-			"{type: probe, name: errors, tolerance: [0, 5], provider: {type: postern, errors: own}}.",
-			failed, wording.Counted(seen.Requests, "request"))
+		result.AddDoubt("failed-requests", "No threshold or probe covers %d of the failed requests. "+
+			"Add --threshold 'own errors < 5%%' or 'own recovery < 15s', or a probe such as "+
+			"{type: probe, name: errors, tolerance: [0, 5], provider: {type: postern, errors: own}}.", failed)
 	}
 }
 
