@@ -36,7 +36,7 @@ func (o *Observer) Judge(e *experiment.Experiment, journal *runner.Journal, cfg 
 	}
 	// The figures of an interrupted run, or of a cluster that was failing already, say nothing about the faults.
 	if cfg.JudgeThresholds != nil && journal.Status != runner.Interrupted && cfg.EarlyTrouble == "" {
-		cfg.Thresholds = cfg.JudgeThresholds(verdict.ComputeOutcome(e, journal, verdicts, cfg).Probes, summary)
+		cfg.Thresholds = cfg.JudgeThresholds(verdict.ComputeOutcome(e, journal, verdicts, cfg), summary)
 	}
 	result := newResult(e, journal, verdicts, cfg)
 	result.Summary = summary

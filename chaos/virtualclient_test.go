@@ -53,6 +53,8 @@ type virtualClient struct {
 	isPersistent bool
 	// isConcurrent is true if a persistent program does not wait for a request before it sends the next.
 	isConcurrent bool
+	// isUntimed is true if a persistent program prints no durations.
+	isUntimed bool
 	// interval is the time between two runs, or the pause between two requests of a persistent program.
 	interval         time.Duration
 	retries          int
@@ -192,8 +194,12 @@ func (w *virtualWorld) loop(ctx context.Context, cmd *exec.Cmd) error {
 		}
 		printing.Lock()
 		defer printing.Unlock()
+		line := map[bool]string{false: "ok", true: "error"}[r.hasFailed]
+		if !w.client.isUntimed {
+			line += " " + r.end.Sub(r.start).String()
+		}
 		if ctx.Err() == nil {
-			fmt.Fprintln(stream, map[bool]string{false: "ok", true: "error"}[r.hasFailed], r.end.Sub(r.start).Seconds(), "s")
+			fmt.Fprintln(stream, line)
 		}
 	}
 	var running sync.WaitGroup
@@ -321,7 +327,7 @@ func (w *virtualWorld) seenAtEdges() *usertraffic.Coverage {
 
 // virtualGate says how a run is judged. The zero value only asks what the fault does.
 type virtualGate struct {
-	threshold string
+	threshold, figure string
 	// probe is a further step of the method. isWholeFile is true if that file states the client, and so is no question.
 	probe       string
 	isWholeFile bool
@@ -348,6 +354,11 @@ func runVirtually(t *testing.T, f virtualFault, c virtualClient, gate virtualGat
 			t.Fatal(err)
 		}
 		judged.JudgeThresholds = series.JudgeOf([]series.Threshold{threshold})
+	}
+	if gate.figure != "" {
+		if _, err := series.Measure(gate.figure, e); err != nil {
+			t.Fatal(err)
+		}
 	}
 	synctest.Test(t, func(t *testing.T) {
 		observer := NewObserver(nil)

@@ -38,6 +38,8 @@ type Experiment struct {
 	Runtime           Runtime
 	Programs          []*Program
 	Safeguards        []*Safeguard
+	// Figures holds the probes that flags such as --threshold have named. They run after everything else.
+	Figures []*Activity
 	// Cluster holds what the file states about its cluster.
 	Cluster Cluster
 	// Rate is the rate of each client of the built-in load, or nil if the file does not state it.
@@ -191,6 +193,8 @@ type Postern struct {
 	// is empty. If Period is empty, the measurement covers the whole run so far.
 	Period Period
 	Step   string
+	// IsFigure is true for a probe of Experiment.Figures. Its percentile needs enough requests to differ from their maximum.
+	IsFigure bool
 }
 
 // Operations lists the operations that an action can apply to cluster processes and to programs.

@@ -168,7 +168,7 @@ func (p *parser) rejectControl(v *document.Value) {
 
 // Activities returns all activities, including those outside the method.
 func (e *Experiment) Activities() []*Activity {
-	out := slices.Concat(e.Method, e.Rollbacks)
+	out := slices.Concat(e.Method, e.Rollbacks, e.Figures)
 	if e.Hypothesis != nil {
 		out = append(out, e.Hypothesis.Probes...)
 	}

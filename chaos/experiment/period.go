@@ -1,6 +1,7 @@
 package experiment
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -37,27 +38,36 @@ func (p *parser) parsePeriod(v *document.Value, into *Postern) {
 func (p *parser) checkPeriods(e *Experiment) {
 	for _, a := range e.Activities() {
 		probe := a.Provider.Postern
-		if probe == nil || probe.Period == "" && !probe.CallRecovery {
+		if probe == nil {
 			continue
 		}
 		earlier := e.Method
 		if i := slices.Index(e.Method, a); i >= 0 {
 			earlier = e.Method[:i]
 		}
-		hasFault := slices.ContainsFunc(earlier, func(step *Activity) bool {
-			return step.IsFault() && (probe.Step == "" || probe.Step == step.Name)
-		})
-		switch {
-		case probe.Calls == "" && probe.Staleness == nil:
-			p.errorf(a.At, "only the probes errors, latency, staleness and recovery of requests can have a period")
-		case probe.CallRecovery && probe.Period == PeriodBefore:
-			p.errorf(a.At, "the period of a recovery must be during, to count from the fault's start, or after, to count from its end")
-		case !hasFault && probe.Step != "":
-			p.errorf(a.At, "the period names %q, but no earlier step of that name has a fault of type postern", probe.Step)
-		case !hasFault:
-			p.errorf(a.At, "this probe measures the effect of a fault, so it must follow a step that has a fault of type postern")
-		case probe.CallRecovery && a.Tolerance != nil:
+		if problem := probe.periodProblem(earlier); problem != "" {
+			p.errorf(a.At, "%s", problem)
+		} else if probe.CallRecovery && a.Tolerance != nil {
 			p.checkRecoveryTolerance(a.At.Get("tolerance"))
 		}
 	}
+}
+
+// periodProblem returns why the period of a probe does not exist after the earlier steps, or "".
+func (p *Postern) periodProblem(earlier []*Activity) string {
+	hasFault := slices.ContainsFunc(earlier, func(step *Activity) bool {
+		return step.IsFault() && (p.Step == "" || p.Step == step.Name)
+	})
+	switch {
+	case p.Period == "" && !p.CallRecovery:
+	case p.Calls == "" && p.Staleness == nil:
+		return "only the probes errors, latency, staleness and recovery of requests can have a period"
+	case p.CallRecovery && p.Period == PeriodBefore:
+		return "the period of a recovery must be during, to count from the fault's start, or after, to count from its end"
+	case !hasFault && p.Step != "":
+		return fmt.Sprintf("the period names %q, but no earlier step of that name has a fault of type postern", p.Step)
+	case !hasFault:
+		return "this probe measures the effect of a fault, so it must follow a step that has a fault of type postern"
+	}
+	return ""
 }

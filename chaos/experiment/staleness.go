@@ -35,12 +35,16 @@ func (p *parser) parseStalenessProbe(v *document.Value) *Staleness {
 		return &Staleness{Of: Revoked, Quantile: 1}
 	}
 	fraction, ok := parsePercentile(percentile)
-	role := strings.TrimRight(of, "0123456789")
-	if isPlace := of == "all" || of == "edges" || role == "dns" || role == "edge" && of != role || isDNSPlace(of); !isPlace || !ok {
+	if !isStalenessTarget(of) || !ok {
 		p.errorf(v, "staleness %q: must be `revoked`, or edges or DNS servers and a percentile, such as `edges p99`, `dns1 max` or `ns2 max`",
 			v.Text)
 	}
 	return &Staleness{Of: of, Quantile: fraction}
+}
+
+func isStalenessTarget(of string) bool {
+	role := strings.TrimRight(of, "0123456789")
+	return of == "all" || of == "edges" || role == "dns" || role == "edge" && of != role || isDNSPlace(of)
 }
 
 var dnsPlacePattern = pattern.Lazy(`^(dns[0-9]+-)?(ns[1-4]|resolver)$`)

@@ -1,6 +1,7 @@
 package measure
 
 import (
+	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/staleness"
 	"github.com/posternhq/postern/chaos/usertraffic"
+	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/fault"
 )
 
@@ -92,8 +94,20 @@ type Staleness struct {
 // MinRequests is the least number of requests from which a rate, a share or a median is computed.
 const MinRequests = 5
 
-// minRequestsForP99 is the number of requests below which the 99th percentile would only be the slowest request.
-const minRequestsForP99 = 100
+// RequestsFor returns the number of requests that a percentile needs. With fewer than 100 requests, a p99 would only be the slowest one.
+func RequestsFor(fraction float64) int {
+	const roundingError = 1e-6
+	if fraction == 1 {
+		return 1
+	}
+	return max(MinRequests, int(min(math.Ceil(1/(1-fraction)-roundingError), math.MaxInt32)))
+}
+
+// DescribeShortage says that a percentile had too few requests, and how to get more.
+func DescribeShortage(fraction float64, requests int) string {
+	return fmt.Sprintf("it needs at least %s, but had %d; lengthen the period, as with --for, or send more requests",
+		wording.Counted(RequestsFor(fraction), "request"), requests)
+}
 
 // effectOf measures a fault. The staleness ignores the responses after the horizon.
 func (s *Set) effectOf(f Fault, samples map[string][]calls.Sample, horizon int64) Effect {
@@ -165,8 +179,8 @@ func (s *Set) effectOf(f Fault, samples map[string][]calls.Sample, horizon int64
 }
 
 func figuresOf(stats calls.Stats) Figures {
-	latency := func(fraction float64, minRequests int) *Latency {
-		if stats.Calls < minRequests || stats.Untimed > 0 {
+	latency := func(fraction float64) *Latency {
+		if stats.Calls < RequestsFor(fraction) || stats.Untimed > 0 {
 			return nil
 		}
 		return &Latency{Time: staleness.Duration(stats.Quantile(fraction)), IsFailure: stats.IsUnansweredAt(fraction)}
@@ -174,9 +188,9 @@ func figuresOf(stats calls.Stats) Figures {
 	f := Figures{
 		Requests: stats.Calls,
 		Errors:   stats.ErrorCount(),
-		P50:      latency(0.5, MinRequests),
-		P99:      latency(0.99, minRequestsForP99),
-		Max:      latency(1, 1),
+		P50:      latency(0.5),
+		P99:      latency(0.99),
+		Max:      latency(1),
 	}
 	if stats.Calls >= MinRequests {
 		f.ErrorPercent = new(stats.ErrorRate())

@@ -33,6 +33,8 @@ type Journal struct {
 	Stopped *Run `json:"stopped,omitempty"`
 	// StoppedBy says who stopped the experiment deliberately.
 	StoppedBy StoppedBy `json:"stopped_by,omitempty"`
+	// Figures holds the runs of Experiment.Figures.
+	Figures []*Run `json:"-"`
 	// HasPersistentClient is true if the experiment's client can keep its connections.
 	HasPersistentClient bool `json:"-"`
 

@@ -55,6 +55,8 @@ func (r *execution) measureRequests(
 		worst = max(worst, all, certain, valueOf(readings.Worst))
 	}
 	switch {
+	case p.IsFigure && p.Quantile > 0 && requests > 0 && requests < measure.RequestsFor(p.Quantile):
+		return 0, inconclusiveError{errors.New(measure.DescribeShortage(p.Quantile, requests))}
 	case p.Calls == calls.Own && r.cfg.StartClient != nil:
 		// A program whose requests hang sends few of them, and these are all that there is to judge.
 		if requests == 0 {

@@ -71,6 +71,26 @@ func (r *execution) measureProbe(ctx context.Context, phase Phase, a *experiment
 	return worst.Value, nil
 }
 
+// measureFigures runs the probes that flags have named, when the faults are over and the user's program has ended.
+func (r *execution) measureFigures(ctx context.Context) {
+	if len(r.cfg.Experiment.Figures) == 0 || r.journal.Status == Interrupted {
+		return
+	}
+	if r.cfg.HasLoad {
+		r.awaitPeriod(ctx, &experiment.Postern{Period: experiment.PeriodAfter})
+	}
+	for _, a := range r.cfg.Experiment.Figures {
+		out := &Run{name: a.Name, postern: a.Provider.Postern, Start: Time(r.cfg.Sched.Now())}
+		var err error
+		if out.Output, err = r.callProvider(ctx, PhaseRecovered, a, out); err != nil {
+			out.failedToRun = true
+			out.Exception = []string{err.Error()}
+		}
+		out.End = Time(r.cfg.Sched.Now())
+		r.updateJournal(func(j *Journal) { j.Figures = append(j.Figures, out) })
+	}
+}
+
 var errBackground = errors.New("the fault is only the background of a later fault")
 
 var errNoPeriod = inconclusiveError{errors.New("the run has no such period; add pauses before and after the fault")}

@@ -162,6 +162,9 @@ func Execute(ctx context.Context, cfg Config) (*Journal, error) {
 		return nil, err
 	}
 	err = r.runBesideClient(ctx)
+	if err == nil {
+		r.measureFigures(ctx)
+	}
 	stopWatching()
 	end()
 	if err != nil {

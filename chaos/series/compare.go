@@ -63,6 +63,11 @@ func (s *Series) CheckBaseline(baseline *Series) error {
 	return nil
 }
 
+// HasFigure reports whether any run has measured a figure.
+func (s *Series) HasFigure(name string) bool {
+	return slices.ContainsFunc(s.Values, func(value string) bool { return len(s.readings(value, name)) > 0 })
+}
+
 // SummarizeAgainst is like Summarize, and adds the differences from a baseline unless that is nil. The baseline then chooses the
 // main figure, so that a gate judges the same figure every time.
 func (s *Series) SummarizeAgainst(baseline *Series, main string, maxWorse *float64) *Summary {

@@ -2,9 +2,11 @@ package series
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/posternhq/postern/chaos/calls"
@@ -70,9 +72,8 @@ type Figure struct {
 	MayFallBeWorse bool `json:"fall_may_be_worse,omitempty"`
 	// IsAtClient is true if the figure comes from the results of the user's program.
 	IsAtClient bool `json:"at_client,omitempty"`
-	// group and period say which requests the figure describes, unless it comes from a probe.
-	group  string
-	period experiment.Period
+	// group says whose requests the figure describes. Only the results of figuresOf have it.
+	group string
 }
 
 // isHigherWorse reports whether the figure has a better direction. A rate rises with retries, but also with speed.
@@ -177,10 +178,10 @@ func figureOf(probe verdict.Probe) Figure {
 
 // readingsOf returns the figures of a run. It skips the faults that are only the background of another fault, and the
 // requests that went around a fault. A run that has missed the user's program is no evidence about that program.
-func readingsOf(probes []verdict.Probe, summary measure.Summary) []Reading {
+func readingsOf(outcome verdict.Outcome, summary measure.Summary) []Reading {
 	var l readingList
 	hasMissed := len(summary.MissedSteps()) > 0
-	for _, probe := range probes {
+	for _, probe := range slices.Concat(outcome.Probes, outcome.Figures) {
 		// A threshold has no Run, and only repeats a figure.
 		if probe.Run != nil && probe.Value != nil && !hasMissed {
 			r := Reading{Figure: figureOf(probe), Value: *probe.Value, IsLowerBound: probe.Run.IsLowerBound(), Spread: probe.Spread}
@@ -221,7 +222,6 @@ func (l *readingList) addRecovery(effect measure.Effect, service measure.Service
 	}
 	f := Figure{Name: service.Group + " recovery", Unit: Milliseconds, Resolution: max(milliseconds(r.Resolution), slowestResolution)}
 	f.IsAtClient = service.IsAtClient
-	f.group = service.Group
 	isLowerBound := r.State == measure.NotRecovered
 	if r.State == measure.Recovered && effect.To != nil {
 		switch sinceEnd := time.Duration(effect.From + r.Time - *effect.To); {
@@ -243,8 +243,6 @@ func (l *readingList) addPeriod(service measure.ServiceEffect, period experiment
 			Prominence: p,
 			Resolution: resolution,
 			IsAtClient: service.IsAtClient,
-			group:      service.Group,
-			period:     period,
 		}
 	}
 	latency := func(name string, p Prominence, resolution float64) Figure {
@@ -291,19 +289,16 @@ func figuresOf(e *experiment.Experiment) (figures []Figure) {
 	for _, a := range e.Activities() {
 		switch p := a.Provider.Postern; {
 		case p != nil && p.IsErrorRate():
-			add("", Percent, a.Name)
+			add(groupOfFigure(p), Percent, a.Name)
 		case p != nil && p.IsMeasurement():
-			add("", Milliseconds, a.Name)
+			add(groupOfFigure(p), Milliseconds, a.Name)
 		case a.MayMeasure():
 			add("", Unknown, a.Name)
 		}
 	}
 	for _, s := range measure.Services {
-		add(s.Group, Milliseconds, s.Group+" recovery")
+		add(s.Group, Milliseconds, s.Group+" recovery", s.Group+" p50 during", s.Group+" p50 after", s.Group+" max during")
 		add(s.Group, Percent, s.Group+" errors during", s.Group+" errors after")
-		for _, name := range []string{" p50 during", " p50 after", " max during"} {
-			figures = append(figures, Figure{Name: s.Group + name, Unit: Milliseconds, IsLatency: true, group: s.Group})
-		}
 	}
 	add("", Milliseconds, "edges staleness during", "dns staleness during")
 	add(calls.Own, PerSecond, "own rate during", "own rate after")
@@ -311,10 +306,42 @@ func figuresOf(e *experiment.Experiment) (figures []Figure) {
 	return figures
 }
 
-// FigureNames returns the names of the figures that the runs of an experiment can have.
-func FigureNames(e *experiment.Experiment) (names []string) {
-	for _, f := range figuresOf(e) {
-		names = append(names, f.Name)
+// groupOfFigure returns the requests of a probe that a flag has named, or "" for a probe of the file.
+func groupOfFigure(p *experiment.Postern) string {
+	if p.IsFigure {
+		return p.Calls
 	}
-	return names
+	return ""
+}
+
+// Measure makes the runs of an experiment measure the named figure, unless they do so anyway.
+func Measure(name string, e *experiment.Experiment) (Figure, error) {
+	figures := figuresOf(e)
+	if i := slices.IndexFunc(figures, func(f Figure) bool { return f.Name == name }); i >= 0 {
+		return figures[i], nil
+	}
+	probe, ok := experiment.ParseFigure(name)
+	if !ok {
+		others := slices.DeleteFunc(figures, func(f Figure) bool {
+			_, followsSyntax := experiment.ParseFigure(f.Name)
+			return followsSyntax
+		})
+		var names []string
+		for _, f := range others {
+			names = append(names, f.Name)
+		}
+		return Figure{}, fmt.Errorf("the figure %q must be %s, or one of: %s", name, experiment.FigureSyntax, strings.Join(names, ", "))
+	}
+	if err := e.AddFigure(name, probe); err != nil {
+		return Figure{}, err
+	}
+	return Measure(name, e)
+}
+
+// MeasureFiguresOf makes the runs of an experiment measure the figures that the flags of a baseline have named.
+func MeasureFiguresOf(baseline *Series, e *experiment.Experiment) {
+	for _, row := range baseline.Summarize("").Rows {
+		// After an error, the comparison reports that the figure is missing.
+		_, _ = Measure(row.Name, e)
+	}
 }

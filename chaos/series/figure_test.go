@@ -88,7 +88,7 @@ func TestReadingsOfFaults(t *testing.T) {
 			"writes stopped>1000",
 		},
 	} {
-		if got := describeReadings(readingsOf(nil, c.summary)); got != c.want {
+		if got := describeReadings(readingsOf(verdict.Outcome{}, c.summary)); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
@@ -145,7 +145,7 @@ func TestUnitsOfProbes(t *testing.T) {
 func TestWritesThatNeverResumedAreALowerBound(t *testing.T) {
 	for _, isUnfinished := range []bool{false, true} {
 		stops := leadership.Summary{Writes: 1, Stops: []leadership.Stop{{}, {Unfinished: isUnfinished}}}
-		if got := readingsOf(nil, measure.Summary{Leadership: stops}); len(got) != 1 || got[0].IsLowerBound != isUnfinished {
+		if got := readingsOf(verdict.Outcome{}, measure.Summary{Leadership: stops}); len(got) != 1 || got[0].IsLowerBound != isUnfinished {
 			t.Errorf("got %+v, want a lower bound: %v", got, isUnfinished)
 		}
 	}

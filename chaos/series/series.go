@@ -54,7 +54,7 @@ type Run struct {
 
 // NewRun returns the result of a run, without its value, its seed and its report.
 func NewRun(outcome verdict.Outcome, summary measure.Summary) Run {
-	run := Run{Status: outcome.Evidence.Status(), Warnings: outcome.Warnings, Figures: readingsOf(outcome.Probes, summary)}
+	run := Run{Status: outcome.Evidence.Status(), Warnings: outcome.Warnings, Figures: readingsOf(outcome, summary)}
 	run.failures = summary.Failures
 	run.isAnswer = outcome.IsAnswer
 	run.doubts = outcome.Evidence.Doubts

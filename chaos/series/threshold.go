@@ -23,12 +23,12 @@ type Threshold struct {
 	limit  float64
 	// isFloor is true for > and >=, and allowsLimit for <= and >=.
 	isFloor, allowsLimit bool
-	isOwnLatency         bool
-	// group says whose requests the figure describes.
-	group string
+	// group says whose requests the figure describes, and measurement is the probe that its name stands for, or nil.
+	group       string
+	measurement *experiment.Postern
 }
 
-// ParseThreshold reads a threshold on one of the figures that an experiment can have.
+// ParseThreshold reads a threshold, and makes the runs of the experiment measure its figure.
 func ParseThreshold(text string, e *experiment.Experiment) (Threshold, error) {
 	at := strings.LastIndexAny(text, "<>")
 	if at < 0 {
@@ -37,18 +37,18 @@ func ParseThreshold(text string, e *experiment.Experiment) (Threshold, error) {
 	t := Threshold{Figure: strings.TrimSpace(text[:at]), text: strings.TrimSpace(text), isFloor: text[at] == '>'}
 	var limit string
 	limit, t.allowsLimit = strings.CutPrefix(text[at+1:], "=")
-	figures := figuresOf(e)
-	i := slices.IndexFunc(figures, func(f Figure) bool { return f.Name == t.Figure })
-	if i < 0 {
-		return t, fmt.Errorf("the figure %q must be one of: %s", t.Figure, strings.Join(FigureNames(e), ", "))
-	}
-	t.group = figures[i].group
-	t.isOwnLatency = figures[i].IsLatency && figures[i].group == calls.Own
-	var err error
-	if t.limit, err = figures[i].Unit.parse(strings.ReplaceAll(limit, " ", "")); err != nil {
+	figure, err := Measure(t.Figure, e)
+	if err != nil {
 		return t, err
 	}
-	if figures[i].Unit != Unknown && t.limit == 0 && !t.isFloor && !t.allowsLimit {
+	t.group = figure.group
+	if probe, ok := experiment.ParseFigure(t.Figure); ok && t.group != "" {
+		t.measurement = probe
+	}
+	if t.limit, err = figure.Unit.parse(strings.ReplaceAll(limit, " ", "")); err != nil {
+		return t, err
+	}
+	if figure.Unit != Unknown && t.limit == 0 && !t.isFloor && !t.allowsLimit {
 		return t, errors.New("no figure is below 0; use <= to allow exactly 0")
 	}
 	return t, nil
@@ -98,24 +98,59 @@ func JudgeOf(thresholds []Threshold) verdict.ThresholdJudge {
 	if len(thresholds) == 0 {
 		return nil
 	}
-	return func(probes []verdict.Probe, summary measure.Summary) (judged []verdict.Threshold) {
-		readings := readingsOf(probes, summary)
+	return func(outcome verdict.Outcome, summary measure.Summary) (judged []verdict.Threshold) {
+		readings := readingsOf(outcome, summary)
 		for _, t := range thresholds {
-			judged = append(judged, t.judge(readings, summary.IsProgramUntimed()))
+			result := t.judge(readings)
+			if why := t.whyUnmeasured(outcome.Figures, summary, result.Value != nil); why != "" && result.Result != verdict.Deviated {
+				result.Result = verdict.NotChecked
+				result.Observed = why
+			}
+			// Unlike a probe, the figures that every run has count only the built-in load under the name edges.
+			isProbe := slices.ContainsFunc(outcome.Figures, func(p verdict.Probe) bool { return p.Name == t.Figure })
+			if isProbe || t.group == calls.Own {
+				result.Measurement = t.measurement
+			}
+			judged = append(judged, result)
 		}
 		return judged
 	}
 }
 
-func (t Threshold) judge(readings []Reading, isProgramUntimed bool) verdict.Threshold {
+// whyUnmeasured returns why the figure has no value, or lacks one of the faults. It returns "" if it knows no reason.
+func (t Threshold) whyUnmeasured(probes []verdict.Probe, summary measure.Summary, hasValue bool) string {
+	if i := slices.IndexFunc(probes, func(p verdict.Probe) bool { return p.Name == t.Figure }); i >= 0 {
+		if probes[i].Value == nil {
+			return probes[i].Observed
+		}
+		return ""
+	}
+	p := t.measurement
+	if p == nil || p.Quantile == 0 {
+		return ""
+	}
+	if !hasValue && p.Calls == calls.Own && summary.IsProgramUntimed() {
+		return calls.UntimedAdvice
+	}
+	for _, effect := range summary.Effects {
+		for _, service := range effect.Services {
+			figures, hasPeriod := service.Periods[p.Period]
+			// A program sends few requests if they hang, so the other faults cannot stand in for such a fault.
+			isNeeded := !hasValue || service.IsAtClient && p.Period == experiment.PeriodDuring && figures.Requests > 0
+			if service.Group == p.Calls && hasPeriod && isNeeded && figures.Requests < measure.RequestsFor(p.Quantile) {
+				return fmt.Sprintf("at the step %q, %s", effect.Step, measure.DescribeShortage(p.Quantile, figures.Requests))
+			}
+		}
+	}
+	return ""
+}
+
+func (t Threshold) judge(readings []Reading) verdict.Threshold {
 	judged := verdict.Threshold{Probe: verdict.Probe{Name: t.text, Figure: t.Figure, Result: verdict.NotChecked}}
 	i := slices.IndexFunc(readings, func(r Reading) bool { return r.Name == t.Figure })
-	if i < 0 && isProgramUntimed && t.isOwnLatency {
-		judged.Observed = calls.UntimedAdvice
-		return judged
-	}
 	if i < 0 {
-		judged.Observed = fmt.Sprintf("the run has not measured %q; it had too few such requests, or they missed the fault", t.Figure)
+		judged.Observed = fmt.Sprintf("the run has not measured %q; it had too few such requests, or they missed the fault; "+
+			"lengthen the fault, name your client after --, or raise --rate", t.Figure)
 		return judged
 	}
 	r := readings[i]
@@ -124,9 +159,6 @@ func (t Threshold) judge(readings []Reading, isProgramUntimed bool) verdict.Thre
 		value = r.spread().Lowest
 	}
 	judged.Value = &value
-	// A median can hide that nearly half of the requests have failed.
-	judged.JudgesOwnFailures = r.group == calls.Own && r.Unit != PerSecond && !r.IsLatency
-	judged.IsOnlyDuring = r.period == experiment.PeriodDuring
 	judged.Observed = "it was " + r.Unit.Format(value)
 	if r.isUnfinished {
 		judged.Observed = "it was at least " + r.Unit.Format(value)
@@ -134,16 +166,25 @@ func (t Threshold) judge(readings []Reading, isProgramUntimed bool) verdict.Thre
 	// A time of 0 was only too short to observe.
 	isUnresolved := r.Unit == Milliseconds && value == 0 && t.limit < r.Resolution
 	if isUnresolved {
-		judged.Observed = "it was under " + r.Unit.Format(r.Resolution) + ", and the run cannot observe a shorter time"
+		judged.Observed = "it was under " + r.Unit.Format(r.Resolution) + ", and the run cannot observe a shorter time; raise the limit, or send more requests"
 	}
 	order := cmp.Compare(value, t.limit)
 	switch isMet := order == 0 && t.allowsLimit || order != 0 && t.isFloor == (order > 0); {
-	case isUnresolved, r.isUnfinished && isMet != t.isFloor:
+	case isUnresolved:
+	case r.isUnfinished && isMet != t.isFloor:
 		// The true value may lie on either side of the limit.
+		judged.Observed += t.adviceForLowerBound()
 	case isMet:
 		judged.Result = verdict.Held
 	default:
 		judged.Result = verdict.Deviated
 	}
 	return judged
+}
+
+func (t Threshold) adviceForLowerBound() string {
+	if t.measurement != nil && t.measurement.Quantile > 0 {
+		return fmt.Sprintf(", because a failed request counts as slower than %v; use a lower limit or percentile", calls.RequestTimeout)
+	}
+	return ", because the run ended first; add a pause after the fault, or raise --timeout for your program"
 }

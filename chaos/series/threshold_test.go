@@ -13,7 +13,13 @@ func TestMistypedThresholds(t *testing.T) {
 	for text, want := range map[string]string{
 		"own errors during":         "must be a figure, < or >, and a limit",
 		"own errors during = 1%":    "must be a figure, < or >, and a limit",
-		"own error during < 1%":     "must be one of: own recovery, own errors during",
+		"own error during < 1%":     "such as 'own p95 during', 'edge1 errors'",
+		"own p100 during < 1s":      "a statistic and optionally a period",
+		"own p95 meanwhile < 1s":    "a statistic and optionally a period",
+		"mine p95 during < 1s":      "a statistic and optionally a period",
+		"own staleness < 1s":        "a statistic and optionally a period",
+		"own p95 during < 1s":       "must follow a step that has a fault",
+		"own p95 < 1%":              "must be a time",
 		"own errors during < 1":     "must be a percentage",
 		"own errors during < 1s":    "must be a percentage",
 		"own errors during < 101%":  "must be a percentage",
@@ -24,26 +30,12 @@ func TestMistypedThresholds(t *testing.T) {
 		"writes recovery < 3":       "must be a time",
 		"writes recovery < -3s":     "must be a time",
 		"own rate during > 10":      "must be a rate",
-		"1% < own errors during":    "must be one of",
-		"own p50 during < 1s < 2s":  "must be one of",
+		"1% < own errors during":    "or one of: own rate during, own rate after, writes stopped",
+		"own p50 during < 1s < 2s":  "no earlier step of that name",
 		"own errors during < 1% or": "must be a percentage",
 	} {
 		if _, err := ParseThreshold(text, &experiment.Experiment{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want an error with %q", text, err, want)
-		}
-	}
-}
-
-func TestOnlySomeThresholdsExcuseFailures(t *testing.T) {
-	for figure, want := range map[Figure]bool{
-		{Unit: Percent, group: "own"}:                       true,
-		{Unit: Milliseconds, group: "own"}:                  true,
-		{Unit: Milliseconds, group: "own", IsLatency: true}: false,
-		{Unit: PerSecond, group: "own"}:                     false,
-		{Unit: Percent, group: "edges"}:                     false,
-	} {
-		if got := (Threshold{}).judge([]Reading{{Figure: figure}}, false).JudgesOwnFailures; got != want {
-			t.Errorf("%+v: got %t, want %t", figure, got, want)
 		}
 	}
 }
@@ -84,23 +76,8 @@ func TestThresholdResults(t *testing.T) {
 		"dns errors during < 1%":   verdict.NotChecked,
 	} {
 		threshold, err := ParseThreshold(text, &experiment.Experiment{})
-		if got := threshold.judge(readings, false); err != nil || got.Result != want {
+		if got := threshold.judge(readings); err != nil || got.Result != want {
 			t.Errorf("%q: got %s (%s) and the error %v, want %s", text, got.Result, got.Observed, err, want)
-		}
-	}
-}
-
-func TestLatencyOfAnUntimedProgram(t *testing.T) {
-	for text, want := range map[string]bool{"own p50 during < 1s": true, "own errors during < 1%": false, "edges p50 during < 1s": false} {
-		threshold, err := ParseThreshold(text, &experiment.Experiment{})
-		if got := threshold.judge(nil, true).Observed; err != nil || strings.Contains(got, "ok 12ms") != want {
-			t.Errorf("%s: got %q and %v", text, got, err)
-		}
-		if got := threshold.judge(nil, false).Observed; strings.Contains(got, "ok 12ms") {
-			t.Errorf("%s: a program with latencies got %q", text, got)
-		}
-		if got := threshold.judge([]Reading{{Figure: Figure{Name: threshold.Figure}}}, true); got.Result != verdict.Held {
-			t.Errorf("%s: a reading got %q", text, got.Observed)
 		}
 	}
 }
@@ -135,8 +112,8 @@ func TestOneUnfinishedReadingLeavesAThresholdOpen(t *testing.T) {
 		var readings readingList
 		readings.add(probe, 100, isFirstUnfinished)
 		readings.add(probe, 200, !isFirstUnfinished)
-		got := Threshold{Figure: probe.Name, limit: 300}.judge(readings, false)
-		if got.Result != verdict.NotChecked || got.Observed != "it was at least 200ms" {
+		got := Threshold{Figure: probe.Name, limit: 300}.judge(readings)
+		if got.Result != verdict.NotChecked || !strings.HasPrefix(got.Observed, "it was at least 200ms, because the run ended first") {
 			t.Errorf("got %s, and %q", got.Result, got.Observed)
 		}
 	}
@@ -150,6 +127,7 @@ func TestWhichGatesNeedNoLoad(t *testing.T) {
 	}{
 		{"dns all servfail", own, true},
 		{"links clients edges loss 1%", "own p50 during < 1s", true},
+		{"dns all servfail", "own p99 during < 1s", true},
 		{"dns all servfail", "dns errors during < 1%", false},
 		{"disk n1 full", own, false},
 		{"dns all servfail}}, {type: action, name: b, provider: {type: process, path: deploy", own, false},

@@ -15,12 +15,13 @@ import (
 )
 
 // addTrafficDoubts adds the reasons why the user's requests do not support a pass.
-func addTrafficDoubts(result *evidence.Result, j *runner.Journal, seen *usertraffic.Coverage) {
+func addTrafficDoubts(result *evidence.Result, j *runner.Journal, cfg Config) {
+	seen := cfg.Traffic
 	if seen == nil || len(j.Run) == 0 {
 		return
 	}
 	judged := judgedPeriod(j)
-	addFailureDoubt(result, j, seen)
+	addFailureDoubt(result, j, cfg)
 	if stall := describeStall(j, seen, judged); stall != "" {
 		result.AddDoubt("unseen-requests", "%s. Accept this doubt only if a probe checks what your client experienced.", stall)
 	} else if gap, found := unjudgedGap(j, seen, judged); found {
@@ -53,7 +54,8 @@ func judgedPeriod(j *runner.Journal) usertraffic.Period {
 	return judged
 }
 
-func addFailureDoubt(result *evidence.Result, j *runner.Journal, seen *usertraffic.Coverage) {
+func addFailureDoubt(result *evidence.Result, j *runner.Journal, cfg Config) {
+	seen := withoutJudgedFailures(*cfg.Traffic, cfg.Thresholds, faultsOf(j))
 	if failed := untoleratedErrors(j, seen, judgedPeriod(j)); failed > 0 {
 		result.AddDoubt("failed-requests", "No threshold or probe covers %d of the failed requests. "+
 			"Add --threshold 'own errors < 5%%' or 'own recovery < 15s', or a probe such as "+
@@ -86,7 +88,7 @@ func unjudgedGap(j *runner.Journal, seen *usertraffic.Coverage, judged usertraff
 // with a tolerance judges all of them. Any other step or probe that meets its tolerance may have expected one error.
 func untoleratedErrors(j *runner.Journal, seen *usertraffic.Coverage, judged usertraffic.Period) int {
 	probes, faults := trafficProbes(j), faultsOf(j)
-	if slices.ContainsFunc(probes, judgesAllErrors) {
+	if slices.ContainsFunc(probes, func(r *runner.Run) bool { return judgesAllErrors(r.PosternProvider()) }) {
 		return 0
 	}
 	failures := slices.DeleteFunc(slices.Clone(seen.Failures), func(request usertraffic.Period) bool {
@@ -105,8 +107,7 @@ func untoleratedErrors(j *runner.Journal, seen *usertraffic.Coverage, judged use
 	return len(failures) + seen.MoreFailures
 }
 
-func judgesAllErrors(probe *runner.Run) bool {
-	p := probe.PosternProvider()
+func judgesAllErrors(p *experiment.Postern) bool {
 	// A limit for the time after a fault implies that errors during the fault are expected.
 	coversEnd := p.Period == "" || p.Period == experiment.PeriodAfter || p.CallRecovery
 	return countsErrors(p) && coversEnd
@@ -123,17 +124,17 @@ func (f faultStep) covers(request usertraffic.Period) bool {
 // isJudgedDuring reports whether an `errors` probe with the period "during" has judged a request.
 func isJudgedDuring(probes []*runner.Run, faults []faultStep, request usertraffic.Period) bool {
 	for _, f := range faults {
-		if !f.covers(request) {
-			continue
-		}
-		for _, probe := range probes {
-			p := probe.PosternProvider()
-			if countsErrors(p) && p.Period == experiment.PeriodDuring && (p.Step == "" || p.Step == f.step.Name()) {
-				return true
-			}
+		if slices.ContainsFunc(probes, func(r *runner.Run) bool { return f.isJudgedBy(r.PosternProvider(), request) }) {
+			return true
 		}
 	}
 	return false
+}
+
+// isJudgedBy reports whether a probe has counted a failed request in the fault's period "during".
+func (f faultStep) isJudgedBy(p *experiment.Postern, request usertraffic.Period) bool {
+	isSelected := p.Period == experiment.PeriodDuring && (p.Step == "" || p.Step == f.step.Name())
+	return countsErrors(p) && isSelected && f.covers(request)
 }
 
 // mayExpectError reports whether a program or an HTTP request has met a tolerance that can stand for an error response.

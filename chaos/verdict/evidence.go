@@ -77,7 +77,7 @@ func evidenceOf(e *experiment.Experiment, j *runner.Journal, findings []Finding,
 		cfg.Program.addEvidence(&result, e, j, cfg)
 	} else if e.Client == nil {
 		noteTrafficCoverageLimits(&result, e, j, cfg.Traffic)
-		addTrafficDoubts(&result, j, cfg.Traffic)
+		addTrafficDoubts(&result, j, cfg)
 	}
 	if cfg.Simulated {
 		addSimulationDoubts(&result, j)

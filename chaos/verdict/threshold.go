@@ -3,23 +3,49 @@ package verdict
 import (
 	"slices"
 
+	"github.com/posternhq/postern/chaos/calls"
+	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/measure"
+	"github.com/posternhq/postern/chaos/runner"
 	"github.com/posternhq/postern/chaos/usertraffic"
 )
 
 // Threshold is the result of a limit on one of a run's figures. It is a probe that needs no step, so its Run is nil.
 type Threshold struct {
 	Probe
-	// JudgesOwnFailures is true if the figure covers the failed requests of the user's client.
-	JudgesOwnFailures bool
-	// IsOnlyDuring is true if the figure says nothing about the time after the faults.
-	IsOnlyDuring bool
+	// Measurement is the probe that the figure's name stands for. It is nil if the figure cannot include the user's requests.
+	Measurement *experiment.Postern
 }
 
 // ThresholdJudge compares the figures of a finished run with their limits.
-type ThresholdJudge func(probes []Probe, summary measure.Summary) []Threshold
+type ThresholdJudge func(outcome Outcome, summary measure.Summary) []Threshold
 
-const thresholdKind = "threshold"
+const (
+	thresholdKind = "threshold"
+	figureKind    = "figure"
+)
+
+// figuresOf returns the results of the probes that flags have named.
+func figuresOf(j *runner.Journal, cfg Config) (figures []Probe) {
+	for _, r := range j.Figures {
+		figure := Probe{Run: r}.judged(nil)
+		if why := whyUnmeasured(r, cfg); why != "" && !r.FailedToRun() {
+			figure = Probe{Name: r.Name(), Result: NotChecked, Observed: why + "; name your client after --", Run: r}
+		}
+		figures = append(figures, figure)
+	}
+	return figures
+}
+
+// unmeasuredFigures returns a finding for each figure that has no value, unless a threshold reports that.
+func unmeasuredFigures(figures []Probe, thresholds []Threshold) (findings []Finding) {
+	for _, f := range figures {
+		if f.Value == nil && !slices.ContainsFunc(thresholds, func(t Threshold) bool { return t.Figure == f.Name }) {
+			findings = append(findings, Finding{Kind: figureKind, Name: f.Name, Result: NotChecked, Why: f.Observed})
+		}
+	}
+	return findings
+}
 
 // withThresholds adds a finding for each threshold. These findings replace the one that calls the run measured but not judged.
 func withThresholds(findings []Finding, thresholds []Threshold) []Finding {
@@ -40,12 +66,13 @@ func withThresholds(findings []Finding, thresholds []Threshold) []Finding {
 // withoutJudgedFailures returns the traffic without the failures that thresholds have judged, by the rules for probes.
 func withoutJudgedFailures(seen usertraffic.Coverage, thresholds []Threshold, faults []faultStep) *usertraffic.Coverage {
 	for _, t := range thresholds {
-		if !t.JudgesOwnFailures {
+		p := t.Measurement
+		if p == nil || !calls.IncludesUserRequests(p.Calls) || !countsErrors(p) || p.Period == experiment.PeriodBefore {
 			continue
 		}
 		seen.MoreFailures = 0
 		seen.Failures = slices.DeleteFunc(slices.Clone(seen.Failures), func(request usertraffic.Period) bool {
-			return !t.IsOnlyDuring || slices.ContainsFunc(faults, func(f faultStep) bool { return f.covers(request) })
+			return judgesAllErrors(p) || slices.ContainsFunc(faults, func(f faultStep) bool { return f.isJudgedBy(p, request) })
 		})
 	}
 	return &seen

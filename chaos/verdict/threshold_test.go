@@ -3,6 +3,7 @@ package verdict
 import (
 	"testing"
 
+	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/usertraffic"
 )
 
@@ -13,24 +14,27 @@ func TestThresholds(t *testing.T) {
 		}
 		return cfg
 	}
-	besideAFailure := func(judgesOwnFailures bool) Config {
+	besideAFailure := func(figure string) Config {
 		cfg := limited(Held)
-		cfg.Thresholds[0].JudgesOwnFailures = judgesOwnFailures
+		cfg.Thresholds[0].Measurement, _ = experiment.ParseFigure(figure)
 		cfg.Traffic = &usertraffic.Coverage{Requests: 10, Errors: 1, Failures: []usertraffic.Period{between(2, 2)}}
 		cfg.Program = &Program{AtEdges: cfg.Traffic}
 		return cfg
 	}
-	failingAt := func(at float64, isOnlyDuring bool) Config {
-		cfg := besideAFailure(true)
-		cfg.Thresholds[0].IsOnlyDuring = isOnlyDuring
+	failingAt := func(at float64, figure string) Config {
+		cfg := besideAFailure(figure)
 		cfg.Traffic.Failures[0] = between(at, at)
 		return cfg
 	}
-	timingOut := failingAt(9, true)
+	const during = "own errors during"
+	const doubt = "--accept failed-requests"
+	atEdges := besideAFailure(during)
+	atEdges.Program = nil
+	timingOut := failingAt(9, during)
 	timingOut.Traffic.Failures[0].From = second(2)
 	const question = "extensions: [{name: postern, question: true, client: {command: [curl]}}]"
 	method := steps{timed}
-	bypassing := besideAFailure(true)
+	bypassing := besideAFailure("own errors")
 	bypassing.Program.AtEdges = &usertraffic.Coverage{}
 	breakAPIs := inject("apis", "fault: api all status 503, for: 2s").pausing(1, 4)
 	checkStories(t, map[string]story{
@@ -40,12 +44,18 @@ func TestThresholds(t *testing.T) {
 		"a fault without hits":    {method: method, missed: true, cfg: limited(Held), code: 2, says: "hit nothing"},
 		"a dry fault":             {method: steps{timed.dry()}, cfg: limited(Held), code: 2, says: "all dry"},
 		"a client without an API": {more: question, method: steps{breakAPIs}, cfg: bypassing, code: 2, says: "pass it {{url}}"},
-		"a client of an API":      {more: question, method: steps{breakAPIs}, cfg: besideAFailure(true), says: "was met"},
-		"failures that it judges": {more: question, method: method, cfg: besideAFailure(true), says: "was met"},
-		"a failure in its period": {more: question, method: method, cfg: failingAt(2, true)},
+		"a client of an API":      {more: question, method: steps{breakAPIs}, cfg: besideAFailure("own errors"), says: "was met"},
+		"failures that it judges": {more: question, method: method, cfg: besideAFailure("own errors"), says: "was met"},
+		"a failure in its period": {more: question, method: method, cfg: failingAt(2, during)},
 		"a timeout of its period": {more: question, method: method, cfg: timingOut},
-		"a later failure":         {more: question, method: method, cfg: failingAt(9, true), code: 2, says: "--accept failed-requests"},
-		"a judged later failure":  {more: question, method: method, cfg: failingAt(9, false)},
-		"failures that it misses": {more: question, method: method, cfg: besideAFailure(false), code: 2, says: "--accept failed-requests"},
+		"a failure of its step":   {more: question, method: method, cfg: failingAt(2, during+" timed")},
+		"another step":            {more: question, method: method, cfg: failingAt(2, during+" other"), code: 2, says: doubt},
+		"the time before":         {more: question, method: method, cfg: failingAt(2, "own errors before"), code: 2, says: doubt},
+		"other requests":          {more: question, method: method, cfg: failingAt(2, "writes errors"), code: 2, says: doubt},
+		"a rate":                  {more: question, method: method, cfg: failingAt(2, "own rate during"), code: 2, says: doubt},
+		"a failure at the edges":  {method: method, cfg: atEdges, omits: doubt},
+		"a later failure":         {more: question, method: method, cfg: failingAt(9, during), code: 2, says: doubt},
+		"a judged later failure":  {more: question, method: method, cfg: failingAt(9, "own recovery")},
+		"failures that it misses": {more: question, method: method, cfg: besideAFailure("own p50"), code: 2, says: doubt},
 	})
 }

@@ -74,7 +74,7 @@ func (r Result) Word() string {
 
 // Finding is the result for one part of a run, such as the hypothesis or a guarantee.
 type Finding struct {
-	// Kind is hypothesis, threshold, guarantee, step, program, safeguard, traffic or run.
+	// Kind is hypothesis, threshold, figure, guarantee, step, program, safeguard, traffic or run.
 	Kind   string `json:"kind"`
 	Name   string `json:"name"`
 	Result Result `json:"result"`
@@ -104,6 +104,8 @@ type Outcome struct {
 	Findings []Finding `json:"findings"`
 	// Probes holds the result of each probe.
 	Probes []Probe `json:"probes,omitempty"`
+	// Figures holds the results of the probes that flags have named.
+	Figures []Probe `json:"-"`
 	// Warnings lists the circumstances that weaken the run's conclusions.
 	Warnings []string `json:"warnings,omitempty"`
 	// Evidence lists what the run had to observe, and what it did not cover. It determines ExitCode.
@@ -242,11 +244,13 @@ func ComputeOutcome(e *experiment.Experiment, j *runner.Journal, guarantees []ch
 	if complete && !cfg.IsControl && !slices.ContainsFunc(all, Finding.PreventsPass) {
 		all = markUntestedRun(e, j, all, cfg.IsAnswered || len(cfg.Thresholds) > 0)
 	}
-	all = withThresholds(all, cfg.Thresholds)
+	figures := figuresOf(j, cfg)
+	all = append(withThresholds(all, cfg.Thresholds), unmeasuredFigures(figures, cfg.Thresholds)...)
 	addStaleEdgesAsCause(all, cfg.StaleEdges)
 	result := evidenceOf(e, j, all, traffic, cfg)
 	result.Accept(cfg.Accept)
 	out := summarizeFindings(all, result)
+	out.Figures = figures
 	out.addProbes(j, guarantees, traffic, cfg)
 	for _, t := range cfg.Thresholds {
 		out.Probes = append(out.Probes, t.Probe)
@@ -459,6 +463,8 @@ func (f Finding) String() string {
 	case thresholdKind:
 		verb := map[Result]string{Held: "was met", Deviated: "was missed", NotChecked: "could not be judged"}[f.Result]
 		text = fmt.Sprintf("The threshold %q %s", f.Name, verb)
+	case figureKind:
+		text = fmt.Sprintf("The figure %q could not be measured", f.Name)
 	case "traffic":
 		text = fmt.Sprintf("The probe %q may have missed errors or delays of your requests", f.Name)
 	case "hypothesis":

@@ -69,7 +69,7 @@ func (c *runCmd) prepare(g *cli.Globals) (*preparedRun, error) {
 		err = p.addProgram()
 	}
 	if err == nil {
-		err = p.parseThresholds()
+		err = p.parseFigures()
 	}
 	if err != nil {
 		return nil, err
@@ -120,7 +120,8 @@ func (p *preparedRun) addProgram() (err error) {
 	return nil
 }
 
-func (p *preparedRun) parseThresholds() error {
+// parseFigures reads --threshold and --figure.
+func (p *preparedRun) parseFigures() error {
 	for _, text := range p.Threshold {
 		t, err := series.ParseThreshold(text, p.experiment)
 		if err == nil && p.experiment.TestsApplication() {
@@ -130,6 +131,11 @@ func (p *preparedRun) parseThresholds() error {
 			return cli.Usagef("--threshold %q: %w", text, err)
 		}
 		p.thresholds = append(p.thresholds, t)
+	}
+	if p.Figure != "" {
+		if _, err := series.Measure(p.Figure, p.experiment); err != nil {
+			return cli.Usagef("--figure: %w", err)
+		}
 	}
 	return nil
 }

@@ -134,7 +134,7 @@ type runCmd struct {
 	Command   []string          `arg:"" optional:"" help:"Your own client and its arguments, after --. {{url}} stands for a private API, and $${NAME} for a variable."`
 	Fault     []string          `sep:"none" help:"Inject this fault instead of running a file. Further faults begin 3 s apart, and all end together." placeholder:"FAULT"`
 	For       time.Duration     `default:"5s" help:"How long the last --fault lasts." placeholder:"DURATION"`
-	Threshold []string          `sep:"none" help:"Exit with 1 unless a figure stays within a limit, as in 'own errors during < 1%' or 'writes recovery <= 3s', and with 2 if it was not measured. The names are those of --figure." placeholder:"'FIGURE < LIMIT'"`
+	Threshold []string          `sep:"none" help:"Exit with 1 unless a figure stays within a limit, as in 'own errors during < 1%', 'own p95 during < 300ms' or 'writes recovery <= 3s', and with 2 if it was not measured. A figure names the requests, a statistic and a period (docs/reference/chaos.md)." placeholder:"'FIGURE < LIMIT'"`
 	Variables map[string]string `name:"var" help:"Value of a setting of the experiment. NAME:TYPE=VALUE sets its type: int, float, bool or json." placeholder:"NAME=VALUE"`
 }
 

@@ -37,15 +37,17 @@ func (c *runCmd) runSeries(ctx context.Context, g *cli.Globals) error {
 	first := variants[0]
 	s.Title = first.rawTitle
 	s.Heading = first.titleOfSeries(s)
-	if names := series.FigureNames(first.experiment); c.Figure != "" && !slices.Contains(names, c.Figure) {
-		return cli.Usagef("--figure %q: must be one of: %s", c.Figure, strings.Join(names, ", "))
-	}
-	if c.Figure == "" && c.MaxWorse == nil && len(first.thresholds) > 0 {
-		c.Figure = first.thresholds[0].Figure
-	}
 	baseline, err := c.loadBaseline(s)
 	if err != nil {
 		return cli.Usagef("--baseline: %w", err)
+	}
+	for _, variant := range variants {
+		if baseline != nil {
+			series.MeasureFiguresOf(baseline, variant.experiment)
+		}
+	}
+	if c.Figure == "" && c.MaxWorse == nil && len(first.thresholds) > 0 {
+		c.Figure = first.thresholds[0].Figure
 	}
 	out, err := folder(c.Out, c.name())
 	if err != nil {
@@ -144,6 +146,9 @@ func (c *runCmd) loadBaseline(s *series.Series) (baseline *series.Series, err er
 	}
 	if baseline != nil {
 		err = s.CheckBaseline(baseline)
+	}
+	if err == nil && c.MaxWorse != nil && c.Figure != "" && !baseline.HasFigure(c.Figure) {
+		err = fmt.Errorf("its runs have not measured %q; repeat them with the same --figure", c.Figure)
 	}
 	return baseline, err
 }

@@ -17,7 +17,7 @@ import (
 type repeated struct {
 	Vary     string       `once:"" help:"Run the experiment for each value of a variable, or of nodes, edges, election-timeout, max-staleness, dns-profile, dns-speed or rate." placeholder:"NAME=VALUE,…"`
 	Repeat   int          `default:"1" help:"Runs for each value, with consecutive seeds. A series has at most 1000 runs." placeholder:"N"`
-	Figure   string       `once:"" help:"Figure that the chart shows and --max-worse must confirm, such as 'writes recovery'. By default it is a probe, or the figure that changes most." placeholder:"NAME"`
+	Figure   string       `once:"" help:"Figure that the chart shows and --max-worse must confirm, such as 'writes recovery' or 'own p95 during'. By default it is a probe, or the figure that changes most." placeholder:"NAME"`
 	Baseline string       `once:"" help:"Compare with the results in this directory, or with their figures.json." placeholder:"DIR" type:"path"`
 	MaxWorse *cli.Percent `help:"Exit with 1 if a figure is this many percent worse than in the baseline, and with 2 if the runs cannot tell." placeholder:"PERCENT"`
 }
