@@ -19,6 +19,7 @@ import (
 func LayoutOf(c experiment.Cluster) processes.Layout {
 	layout := processes.Layout{Nodes: c.Nodes, Edges: c.Edges, Settings: load.TemporaryClusterSettings()}
 	layout.AZs = c.Zones
+	layout.FunctionConcurrency = c.FunctionConcurrency
 	layout.ElectionTimeout = time.Duration(c.ElectionTimeout)
 	if c.DNSProfile != "" {
 		layout.Settings = &adminv1.Settings{DnsProfile: &c.DNSProfile, CustomDnsProfile: c.CustomDNS}
@@ -43,6 +44,7 @@ func DescribeCluster(ctx context.Context, dir string) (experiment.Cluster, error
 		return c, err
 	}
 	c.Zones = running.State.AZs
+	c.FunctionConcurrency = running.State.FunctionConcurrency
 	c.ElectionTimeout = experiment.Milliseconds(running.State.ElectionTimeout)
 	for _, m := range running.State.Members {
 		switch m.Role {

@@ -16,6 +16,13 @@ import (
 func (o *Observer) Judge(e *experiment.Experiment, journal *runner.Journal, cfg verdict.Config) *Result {
 	verdicts := o.Checkers.Verdicts()
 	cfg.Warnings = o.Checkers.Warnings()
+	atEdges := cfg.Traffic
+	if cfg.Program != nil {
+		atEdges = cfg.Program.AtEdges
+	}
+	if atEdges != nil && atEdges.Usage.FunctionLimit != "" {
+		cfg.Warnings = append(cfg.Warnings, atEdges.Usage.FunctionLimit.Warning())
+	}
 	cfg.StaleEdges = o.Checkers.StaleEdges()
 	// No machine can overload a simulation, so its failures are always Postern's.
 	if !cfg.Simulated {

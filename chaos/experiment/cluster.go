@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -39,6 +40,8 @@ type Cluster struct {
 	MaxStaleness StalenessBounds `yaml:"max_staleness,omitempty" json:"max_staleness_ms,omitempty"`
 	// ElectionTimeout is the nodes' heartbeat and election timeout.
 	ElectionTimeout Milliseconds `yaml:"election_timeout,omitempty" json:"election_timeout_ms,omitempty"`
+	// FunctionConcurrency limits the processes of each deployed function.
+	FunctionConcurrency int `yaml:"function_concurrency,omitempty" json:"function_concurrency,omitempty"`
 	// Zones lists the availability zones among which the processes are distributed.
 	Zones []string `yaml:"zones,omitempty,flow" json:"zones,omitempty"`
 	// CustomDNS is the content of the profile DNSProfile, or nil if that profile is built in.
@@ -153,6 +156,7 @@ func (c Cluster) Or(other Cluster) Cluster {
 	}
 	c.DNSSpeed = cmp.Or(c.DNSSpeed, other.DNSSpeed)
 	c.ElectionTimeout = cmp.Or(c.ElectionTimeout, other.ElectionTimeout)
+	c.FunctionConcurrency = cmp.Or(c.FunctionConcurrency, other.FunctionConcurrency)
 	if c.Zones == nil {
 		c.Zones = other.Zones
 	}
@@ -182,6 +186,8 @@ func (c Cluster) Unmet(actual Cluster) string {
 		return wording.Counted(c.Edges, "edge")
 	case wanted.ElectionTimeoutOrDefault() != actual.ElectionTimeoutOrDefault():
 		return fmt.Sprint("an election timeout of ", c.ElectionTimeoutOrDefault())
+	case wanted.FunctionConcurrency != actual.FunctionConcurrency:
+		return fmt.Sprint("a function concurrency of ", c.FunctionConcurrency)
 	case !slices.Equal(wanted.Zones, actual.Zones):
 		return "the zones " + strings.Join(c.Zones, ",")
 	case wanted.DNSProfile != actual.DNSProfile:
@@ -217,6 +223,9 @@ func (c Cluster) String() string {
 	if c.ElectionTimeout != 0 {
 		parts = append(parts, fmt.Sprint("an election timeout of ", c.ElectionTimeoutOrDefault()))
 	}
+	if c.FunctionConcurrency != 0 {
+		parts = append(parts, fmt.Sprint("a function concurrency of ", c.FunctionConcurrency))
+	}
 	return fmt.Sprintf("%s, %s, and %v", strings.Join(parts, ", "), dns, c.MaxStaleness)
 }
 
@@ -247,7 +256,8 @@ func (p *parser) parseCluster(v *document.Value) (c Cluster) {
 				c.Zones = append(c.Zones, v.Text)
 			})
 		},
-		"max_staleness": func(v *document.Value) { c.MaxStaleness = p.parseStalenessBounds(v) },
+		"function_concurrency": p.countParser(&c.FunctionConcurrency, "function_concurrency", math.MaxInt32),
+		"max_staleness":        func(v *document.Value) { c.MaxStaleness = p.parseStalenessBounds(v) },
 	})
 	if err := c.MaxStaleness.CheckEdges(cmp.Or(c.Edges, DefaultEdges)); err != nil {
 		p.errorf(v.Get("max_staleness"), "%v", err)

@@ -19,11 +19,12 @@ type usageCounter struct {
 }
 
 func (u *usageCounter) add(line history.Line) {
-	if line.Class.IsError() || line.Target == NoEdge {
-		return
-	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	if line.Class.IsError() || line.Target == NoEdge {
+		u.usage.AddFailure(line.Reserves)
+		return
+	}
 	u.usage.Add(line.Reserves)
 	u.unreported = u.unreported || line.Unreported
 }

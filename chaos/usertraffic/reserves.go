@@ -35,6 +35,7 @@ type cacheKey struct {
 // addReserves records the caches and limits that a successful request has relied on.
 func (c *Collector) addReserves(l history.Line, began time.Time) {
 	if l.Outcome != history.OK {
+		c.usage.AddFailure(l.Reserves)
 		return
 	}
 	if !l.FromGate {

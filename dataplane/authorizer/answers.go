@@ -1,10 +1,8 @@
 package authorizer
 
 import (
-	"context"
 	"crypto/sha256"
 	"encoding/binary"
-	"errors"
 	"strconv"
 	"sync"
 	"time"
@@ -18,10 +16,9 @@ import (
 // Answers caches the results of authorizer functions and token verifications, keyed by a hash of the
 // caller's tokens. The zero value is ready for use.
 type Answers struct {
-	asking  singleflight.Group
-	demands demands
-	mu      sync.Mutex
-	kept    *simplelru.LRU[string, kept]
+	asking singleflight.Group
+	mu     sync.Mutex
+	kept   *simplelru.LRU[string, kept]
 }
 
 type kept struct {
@@ -45,12 +42,10 @@ type Freshness struct {
 const maxKept = 10_000
 
 // Of returns the answer for a caller. It calls ask unless a fresh answer is cached; concurrent calls for
-// the same caller share one call of ask. The context of that call ends when no client needs the answer any more.
-func (a *Answers) Of(
-	client context.Context, p *Plan, identity []string, f Freshness, ask func(context.Context) (*Answer, error),
-) (*Answer, error) {
+// the same caller share one call of ask, which therefore must not end with one of their clients.
+func (a *Answers) Of(p *Plan, identity []string, f Freshness, ask func() (*Answer, error)) (*Answer, error) {
 	if !p.IsCached() {
-		return ask(client)
+		return ask()
 	}
 	key := keyOf(p, identity)
 	if answer := a.find(key, f); answer != nil {
@@ -61,30 +56,19 @@ func (a *Answers) Of(
 		// Do not share a call that began under an older version.
 		flight += strconv.FormatUint(f.Version, 10)
 	}
-	needed, done := a.demands.join(client, flight)
-	defer done()
-	for {
-		hasAsked := false
-		answer, err, _ := a.asking.Do(flight, func() (any, error) {
-			hasAsked = true
-			// A concurrent call may have just cached the answer.
-			if answer := a.find(key, f); answer != nil {
-				return answer, nil
-			}
-			answer, err := ask(needed)
-			if err == nil {
-				a.keep(key, kept{answer: answer, since: f.Now, until: f.Now.Add(p.ttl), version: f.Version})
-			}
-			return answer, err
-		})
-		if hasAsked || !errors.Is(err, ErrAbandoned) {
-			return answer.(*Answer), err
+	answer, err, _ := a.asking.Do(flight, func() (any, error) {
+		// A concurrent call may have just cached the answer.
+		if answer := a.find(key, f); answer != nil {
+			return answer, nil
 		}
-	}
+		answer, err := ask()
+		if err == nil {
+			a.keep(key, kept{answer: answer, since: f.Now, until: f.Now.Add(p.ttl), version: f.Version})
+		}
+		return answer, err
+	})
+	return answer.(*Answer), err
 }
-
-// ErrAbandoned is the error of a call whose client has left. The other callers that wait for its answer then ask themselves.
-var ErrAbandoned = errors.New("the client has left")
 
 // IsCached reports whether the authorizer's answers are cached.
 func (p *Plan) IsCached() bool { return p.ttl > 0 }

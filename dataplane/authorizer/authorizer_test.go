@@ -1,12 +1,10 @@
 package authorizer
 
 import (
-	"context"
 	"errors"
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -112,7 +110,7 @@ func TestAnswers(t *testing.T) {
 	var all sync.WaitGroup
 	for range 5 {
 		all.Go(func() {
-			got, err := answers.Of(t.Context(), p, []string{"a"}, Freshness{Now: now}, func(context.Context) (*Answer, error) {
+			got, err := answers.Of(p, []string{"a"}, Freshness{Now: now}, func() (*Answer, error) {
 				calls <- struct{}{}
 				<-release
 				return want, nil
@@ -130,7 +128,7 @@ func TestAnswers(t *testing.T) {
 	}
 	failure := errors.New("down")
 	ask := func(p *Plan, identity string, at time.Time) (asked bool) {
-		_, err := answers.Of(t.Context(), p, []string{identity}, Freshness{Now: at}, func(context.Context) (*Answer, error) {
+		_, err := answers.Of(p, []string{identity}, Freshness{Now: at}, func() (*Answer, error) {
 			asked = true
 			return nil, failure
 		})
@@ -171,60 +169,12 @@ func TestAnswersAreBounded(t *testing.T) {
 	var answers Answers
 	p, now := plan(func(*apigatewayv1.Authorizer) {}), time.Unix(1000, 0)
 	for i := range maxKept + 100 {
-		ask := func(context.Context) (*Answer, error) { return &Answer{}, nil }
-		if _, err := answers.Of(t.Context(), p, []string{time.Duration(i).String()}, Freshness{Now: now}, ask); err != nil {
+		ask := func() (*Answer, error) { return &Answer{}, nil }
+		if _, err := answers.Of(p, []string{time.Duration(i).String()}, Freshness{Now: now}, ask); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if n := answers.kept.Len(); n > maxKept {
 		t.Errorf("%d answers are kept", n)
-	}
-}
-
-func TestAbandonedCallIsNotShared(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var answers Answers
-		p := plan(func(*apigatewayv1.Authorizer) {})
-		go func() {
-			_, _ = answers.Of(t.Context(), p, []string{"a"}, Freshness{}, func(context.Context) (*Answer, error) {
-				time.Sleep(time.Second)
-				return nil, ErrAbandoned
-			})
-		}()
-		synctest.Wait()
-		want := &Answer{}
-		ask := func(context.Context) (*Answer, error) { return want, nil }
-		if got, err := answers.Of(t.Context(), p, []string{"a"}, Freshness{}, ask); got != want {
-			t.Errorf("got %v, %v; want the answer of an own call", got, err)
-		}
-	})
-}
-
-// A client gives up after a second, and the authorizer needs five.
-func TestRetriesKeepACallAlive(t *testing.T) {
-	for pause, wantsAnswer := range map[time.Duration]bool{0: true, retryTime - 1: true, retryTime + 1: false} {
-		synctest.Test(t, func(t *testing.T) {
-			var answers Answers
-			p := plan(func(*apigatewayv1.Authorizer) {})
-			ask := func(needed context.Context) (*Answer, error) {
-				select {
-				case <-needed.Done():
-					return nil, ErrAbandoned
-				case <-time.After(5 * time.Second):
-					return &Answer{}, nil
-				}
-			}
-			for range 6 {
-				client, leave := context.WithCancel(t.Context())
-				go func() { _, _ = answers.Of(client, p, []string{"a"}, Freshness{}, ask) }()
-				time.Sleep(time.Second)
-				leave()
-				time.Sleep(pause)
-			}
-			synctest.Wait()
-			if got := answers.Has(p, []string{"a"}, Freshness{}); got != wantsAnswer || len(answers.demands.byKey) > 0 {
-				t.Errorf("with pauses of %v, the answer is cached = %t, and %d demands remain", pause, got, len(answers.demands.byKey))
-			}
-		})
 	}
 }

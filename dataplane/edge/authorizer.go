@@ -81,14 +81,15 @@ func (q *request) predictAuthorizerFailure(r *http.Request) string {
 
 func (q *request) authorizerCallInput(r *http.Request) integration.Function {
 	return integration.Function{
-		Endpoints:  q.snapshot.Settings().Functions,
-		SourceARN:  q.authorizerARN(q.method.Authorizer),
-		Permission: q.method.AuthorizerPermission,
-		RequestID:  q.requestID,
-		APIID:      q.stage.APIID,
-		TraceID:    traceID(r, q.time),
-		Time:       q.time,
-		Trace:      q.authorizerTrace(),
+		Endpoints:    q.snapshot.Settings().Functions,
+		SourceARN:    q.authorizerARN(q.method.Authorizer),
+		Permission:   q.method.AuthorizerPermission,
+		RequestID:    q.requestID,
+		APIID:        q.stage.APIID,
+		TraceID:      traceID(r, q.time),
+		Time:         q.time,
+		Trace:        q.authorizerTrace(),
+		ReachedLimit: &q.functionLimit,
 	}
 }
 

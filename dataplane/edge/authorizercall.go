@@ -2,6 +2,7 @@ package edge
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -33,26 +34,19 @@ func (c *authorizerCall) obtainAnswer(freshness authorizer.Freshness) (*authoriz
 	}
 	hasNoResult := effect.Dropped || effect.Status != 0 || effect.Delay >= authorizer.Timeout
 	if hasNoResult || !plan.IsCached() {
-		return c.ask(func(f integration.Function, call lambda.Call) (lambda.Answer, integration.Fault, error) {
-			f.Drawn = effect
-			return c.edge.cfg.Backends.Invoke(c.r.Context(), authorizer.Timeout, f, call)
-		})
+		return c.ask(c.r.Context(), authorizer.Timeout, effect)
 	}
 	// A slow call outlives its client, so that a later retry finds the answer. A hit always suffers its whole delay.
 	time.Sleep(effect.Delay)
-	answer, err := answers.Of(c.r.Context(), plan, c.identity, freshness, func(needed context.Context) (*authorizer.Answer, error) {
-		return c.ask(func(f integration.Function, call lambda.Call) (lambda.Answer, integration.Fault, error) {
-			return c.edge.cfg.Backends.InvokeForCache(needed, authorizer.Timeout-effect.Delay, f, call)
-		})
+	answer, err := answers.Of(plan, c.identity, freshness, func() (*authorizer.Answer, error) {
+		return c.ask(context.WithoutCancel(c.r.Context()), authorizer.Timeout-effect.Delay, outage.Effect{})
 	})
 	c.q.authorizerLatency += effect.Delay
 	return answer, err
 }
 
-// ask sends the request's event to the function, and parses the result.
-func (c *authorizerCall) ask(
-	invoke func(integration.Function, lambda.Call) (lambda.Answer, integration.Fault, error),
-) (*authorizer.Answer, error) {
+// ask sends the request's event to the function, and parses the result. The call suffers the effect of the outages.
+func (c *authorizerCall) ask(ctx context.Context, timeout time.Duration, effect outage.Effect) (*authorizer.Answer, error) {
 	q := c.q
 	plan := q.method.Authorizer
 	event, err := plan.Event(c.in, c.identity, string(q.policy.Resource))
@@ -61,10 +55,12 @@ func (c *authorizerCall) ask(
 	}
 	q.calledAuthorizer = true
 	asked := time.Now()
-	said, fault, err := invoke(q.authorizerCallInput(c.r), lambda.Call{ARN: plan.Function, Payload: event})
+	function := q.authorizerCallInput(c.r)
+	function.Drawn = effect
+	said, fault, err := c.edge.cfg.Backends.Invoke(ctx, timeout, function, lambda.Call{ARN: plan.Function, Payload: event})
 	q.authorizerLatency = time.Since(asked)
 	if fault == integration.Aborted {
-		return nil, authorizer.ErrAbandoned
+		return nil, errors.New("the client has disconnected")
 	}
 	if fault == integration.Timeout {
 		err = fmt.Errorf("the function was slow or busy, and did not respond within %v: %w", authorizer.Timeout, err)

@@ -57,6 +57,7 @@ func (e *Edge) reservesOf(q *request) requestclass.Reserves {
 	reserves := requestclass.Reserves{
 		StageCache:      q.cache.hit,
 		AuthorizerCache: q.method.Auth == policy.AuthCustom && q.authorization != nil && !q.calledAuthorizer,
+		FunctionLimit:   q.functionLimit,
 	}
 	q.checkRateAndQuota(&reserveSurvey{Preview: usage.Preview{Meter: &e.usage}, reserves: &reserves}, q.time)
 	return reserves

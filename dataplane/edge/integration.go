@@ -176,17 +176,18 @@ func (e *Edge) buildIntegrationCall(q *request, r *http.Request) verdict {
 	}
 	if q.method.Integration.Function() {
 		q.outgoing.Function = integration.Function{
-			Endpoints:  q.snapshot.Settings().Functions,
-			SourceARN:  q.methodARN(),
-			Permission: q.method.IntegrationPermission,
-			Caller:     q,
-			RequestID:  q.requestID,
-			APIID:      q.stage.APIID,
-			TraceID:    q.outgoing.TraceID,
-			Time:       q.time,
-			Trace:      q.outgoing.Trace,
-			Outages:    q.snapshot.Outages(),
-			Tally:      e.cfg.Tally.For(r),
+			ReachedLimit: &q.functionLimit,
+			Endpoints:    q.snapshot.Settings().Functions,
+			SourceARN:    q.methodARN(),
+			Permission:   q.method.IntegrationPermission,
+			Caller:       q,
+			RequestID:    q.requestID,
+			APIID:        q.stage.APIID,
+			TraceID:      q.outgoing.TraceID,
+			Time:         q.time,
+			Trace:        q.outgoing.Trace,
+			Outages:      q.snapshot.Outages(),
+			Tally:        e.cfg.Tally.For(r),
 		}
 	}
 	if q.method.Integration.Service != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/posternhq/postern/internal/aws/routingrule"
 	"github.com/posternhq/postern/internal/aws/sigv4"
 	"github.com/posternhq/postern/internal/fairshare"
+	"github.com/posternhq/postern/internal/requestclass"
 )
 
 // request is the state of one request. The structs are pooled and reused, because routing and authorizing a
@@ -95,6 +96,8 @@ type request struct {
 	turns  fairshare.Ticket
 	// files is the claim to the sockets with which the request calls its authorizer and its backend.
 	files fairshare.Claim
+	// functionLimit is set if calls have waited at the server of the function or of the authorizer.
+	functionLimit requestclass.FunctionLimit
 
 	// The remaining fields are for the backend call and the response.
 	// httpRequest is set before the first step.

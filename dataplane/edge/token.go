@@ -25,10 +25,10 @@ func (e *Edge) verifyToken(q *request, r *http.Request) verdict {
 	pools := q.snapshot.Settings().Issuers
 	plan := q.method.Authorizer
 	cacheKey := []string{identity[0], pools.Version}
-	verify := func(context.Context) (*authorizer.Answer, error) {
+	verify := func() (*authorizer.Answer, error) {
 		return plan.Verify(context.WithoutCancel(r.Context()), e.issuers, pools, identity[0], q.time)
 	}
-	answer, err := e.authorizers.Of(r.Context(), plan, cacheKey, q.authorizerCacheFreshness(), verify)
+	answer, err := e.authorizers.Of(plan, cacheKey, q.authorizerCacheFreshness(), verify)
 	if r.Context().Err() != nil {
 		q.leftAuthorizer = true
 		panic(http.ErrAbortHandler)

@@ -20,8 +20,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
-	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/outage"
+	"github.com/posternhq/postern/internal/requestclass"
 	"github.com/posternhq/postern/internal/sched"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
@@ -149,31 +149,41 @@ func guardedBy(t *testing.T, url string, ttl int32) *running {
 	})), quiet)
 }
 
-func TestBusyAuthorizerStopsWithItsClient(t *testing.T) {
-	for _, ttl := range []int32{0, 300} {
-		forEachLeaver(t, func(t *testing.T, c leaver) {
-			queued := make(chan struct{})
-			ended := make(chan struct{})
-			busy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				_, _ = io.Copy(io.Discard, r.Body)
-				if r.Header.Get(lambda.MustNotWaitHeader) != "" {
-					w.Header().Set(lambda.MustNotWaitHeader, "true")
-					w.WriteHeader(http.StatusTooManyRequests)
-					return
-				}
-				close(queued)
-				<-r.Context().Done()
-				close(ended)
-			}))
-			t.Cleanup(busy.Close)
-			e := guardedBy(t, busy.URL, ttl)
-			e.cfg.OnCall = func(Call) { t.Error("the call has run until its timeout") }
-			logged := c.abandon(t, e, "pets", http.Header{"Authorization": {"token"}}, func() { <-queued })
-			if !strings.Contains(logged, "the client closed the connection before the authorizer") {
-				t.Errorf("the log does not say that the client waited for the authorizer: %s", logged)
-			}
-			<-ended
-		})
+func TestUncachedAuthorizerStopsWithItsClient(t *testing.T) {
+	forEachLeaver(t, func(t *testing.T, c leaver) {
+		queued := make(chan struct{})
+		ended := make(chan struct{})
+		busy := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			_, _ = io.Copy(io.Discard, r.Body)
+			close(queued)
+			<-r.Context().Done()
+			close(ended)
+		}))
+		t.Cleanup(busy.Close)
+		e := guardedBy(t, busy.URL, 0)
+		e.cfg.OnCall = func(Call) { t.Error("the call has run until its timeout") }
+		logged := c.abandon(t, e, "pets", http.Header{"Authorization": {"token"}}, func() { <-queued })
+		if !strings.Contains(logged, "the client closed the connection before the authorizer") {
+			t.Errorf("the log does not say that the client waited for the authorizer: %s", logged)
+		}
+		<-ended
+	})
+}
+
+func TestReportNamesAFunctionsLimit(t *testing.T) {
+	for sent, want := range map[string]requestclass.FunctionLimit{"reserved": requestclass.LimitReserved, "a, burst": ""} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set(requestclass.FunctionLimitHeader, sent)
+		}))
+		t.Cleanup(server.Close)
+		r := httptest.NewRequestWithContext(t.Context(), "GET", "https://"+privateHost+"/prod/pets", nil)
+		r.Header.Set("Authorization", "token")
+		r.Header.Set(requestclass.Header, requestclass.Plain)
+		got := serveFrom(guardedBy(t, server.URL, 0).Edge, viaA, r)
+		report, _ := requestclass.OfResponse(got.Code, http.Header{requestclass.Header: got.Header()["x-postern-report"]})
+		if report.FunctionLimit != want || report.Burst || report.Class == "" {
+			t.Errorf("%q: got the report %v", sent, report)
+		}
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/posternhq/postern/dataplane/permission"
 	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/outage"
+	"github.com/posternhq/postern/internal/requestclass"
 )
 
 // Function holds the additional inputs for calling a Lambda function.
@@ -30,6 +31,8 @@ type Function struct {
 	Time      time.Time
 	// Trace records the call for the logs. It may be nil.
 	Trace *Trace
+	// ReachedLimit, if set, receives the limit for which calls have waited at the function's server.
+	ReachedLimit *requestclass.FunctionLimit
 	// Outages lists the outages that are in force. Tally, which may be nil, counts their hits.
 	Outages outage.List
 	Tally   *outage.Tally

@@ -13,6 +13,7 @@ import (
 	"github.com/posternhq/postern/dataplane/mapping"
 	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/outage"
+	"github.com/posternhq/postern/internal/requestclass"
 	"github.com/posternhq/postern/internal/tracing"
 )
 
@@ -31,20 +32,6 @@ func (p *Pool) Invoke(client context.Context, timeout time.Duration, f Function,
 		fault, err = functionFailure(client, ctx, err)
 	}
 	return answer, fault, err
-}
-
-// InvokeForCache is like Invoke, for a result that serves the client's retry. A call that gets a process at once outlives its
-// client, because ending it would save no work. A call that must wait ends with the context needed, so that a busy function does not
-// work in vain.
-func (p *Pool) InvokeForCache(needed context.Context, timeout time.Duration, f Function, call lambda.Call) (lambda.Answer, Fault, error) {
-	began := time.Now()
-	call.MustNotWait = true
-	answer, fault, err := p.Invoke(context.WithoutCancel(needed), timeout, f, call)
-	if !errors.Is(err, lambda.ErrBusy) {
-		return answer, fault, err
-	}
-	call.MustNotWait = false
-	return p.Invoke(needed, timeout-time.Since(began), f, call)
 }
 
 // functionFailure returns the Fault for an error of reading a function's result.
@@ -84,7 +71,7 @@ func (p *Pool) startInvocation(client, ctx context.Context, f *Function, call la
 	if err != nil {
 		return nil, Misconfigured, err
 	}
-	endTurn, err := at.Turn(ctx, call.MustNotWait)
+	endTurn, err := at.Turn(ctx)
 	if err != nil {
 		fault, err := failure(client, ctx, err)
 		return nil, fault, err
@@ -95,18 +82,15 @@ func (p *Pool) startInvocation(client, ctx context.Context, f *Function, call la
 	span := tracing.Call(out)
 	f.Trace.send(out)
 	res, err := p.send(p.verified, out)
-	if err == nil && call.MustNotWait && res.Header.Get(lambda.MustNotWaitHeader) != "" {
-		// Reading the rest keeps the connection open.
-		_, _ = lambda.Read(res)
-		_ = res.Body.Close()
-		res, err = nil, lambda.ErrBusy
-	}
 	f.Trace.receive(res)
 	span.Returned(res, err)
 	if err != nil {
 		endTurn()
 		fault, err := failure(client, ctx, err)
 		return nil, fault, err
+	}
+	if limit := res.Header[requestclass.FunctionLimitHeader]; len(limit) > 0 && f.ReachedLimit != nil {
+		*f.ReachedLimit = requestclass.ParseFunctionLimit(limit[0])
 	}
 	res.Body = turnBody{res.Body, endTurn}
 	return res, None, nil

@@ -29,6 +29,8 @@ type event struct {
 	// place is the event's position in the queue, and waited the result of leaving it. Host.mu guards both.
 	place  fairshare.Place
 	waited time.Duration
+	// isWithinLimit is true if the event waits only for a process to start. Host.mu guards it.
+	isWithinLimit bool
 	// onResult is called when the event has its result.
 	onResult func()
 }

@@ -4,15 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/fairshare"
+	"github.com/posternhq/postern/internal/requestclass"
 )
 
 // Config describes a function.
@@ -49,8 +48,8 @@ type Config struct {
 	// Concurrency limits the number of processes, and so of concurrent events; further events wait. Zero
 	// means DefaultConcurrency.
 	Concurrency int
-	// ConcurrencySetting tells the user how to raise Concurrency.
-	ConcurrencySetting string
+	// ConcurrencySetting names the flag that sets Concurrency. The default is that of a cluster.
+	ConcurrencySetting requestclass.FunctionLimit
 	// Output gets what the processes print. Each write is one log event, which ends with a line break.
 	// Output must be safe for concurrent use.
 	Output io.Writer
@@ -64,16 +63,11 @@ const (
 	// DefaultTimeout is the default of Config.Timeout. It exceeds API Gateway's 29 s, so that a developer
 	// sees the gateway's timeout response rather than the function's.
 	DefaultTimeout = 30 * time.Second
-	// DefaultConcurrency is the default limit on a function's processes. It is enough for tests with
-	// parallel calls, and bounds the memory.
-	DefaultConcurrency = 10
 	// startTimeout is how long a new process may take to initialize and ask for its first event before it is
 	// killed. AWS allows 10 s, but runs functions on dedicated machines, so the limit here is longer.
 	startTimeout = 30 * time.Second
 	// idleTimeout is how long a process may stay idle before it is stopped, unless it is the last one.
 	idleTimeout = time.Minute
-	// noteInterval is how often the log says that events wait for the limit on the processes.
-	noteInterval = time.Minute
 )
 
 // Call is an event for the function.
@@ -86,8 +80,6 @@ type Call struct {
 	ClientContext string
 	// Tail requests the last part of the function's output during this call.
 	Tail bool
-	// MustNotWait makes the call fail with lambda.ErrBusy if it would have to wait for another call.
-	MustNotWait bool
 	// Output, if set, receives the function's response while it is produced, in place of Result.Payload. It may
 	// still be written to after Invoke has returned.
 	Output io.Writer
@@ -129,10 +121,13 @@ type Host struct {
 	// Such events thereby keep their order when the newest waiters go first.
 	queue fairshare.Line[*event]
 	async []*event
-	// concurrency is the current limit on the processes, and notedLimit the time of the last log line about it.
-	concurrency int
-	notedLimit  time.Time
-	idle        []*process
+	// reserved replaces Config.Concurrency, unless it is 0.
+	reserved int
+	// lacksFiles is true if the last attempt to start a further process has found no room for its files.
+	lacksFiles bool
+	// notedLimit is the time of the last log line about the limit on the processes.
+	notedLimit time.Time
+	idle       []*process
 	// running holds the processes that may get events, including idle ones.
 	running map[*process]struct{}
 	// alive also holds the processes that finish their last event.
@@ -150,7 +145,7 @@ func New(cfg Config) *Host {
 	cfg.MemorySize = cmp.Or(cfg.MemorySize, 128)
 	cfg.Timeout = cmp.Or(cfg.Timeout, DefaultTimeout)
 	cfg.Concurrency = cmp.Or(cfg.Concurrency, DefaultConcurrency)
-	cfg.ConcurrencySetting = cmp.Or(cfg.ConcurrencySetting, "--concurrency")
+	cfg.ConcurrencySetting = cmp.Or(cfg.ConcurrencySetting, requestclass.LimitOfCluster)
 	if cfg.BaseEnv == nil {
 		cfg.BaseEnv = userEnvironment
 	}
@@ -160,11 +155,11 @@ func New(cfg Config) *Host {
 	if cfg.Done == nil {
 		cfg.Done = func(Report) {}
 	}
-	return &Host{cfg: cfg, concurrency: cfg.Concurrency, running: map[*process]struct{}{}, alive: map[*process]struct{}{}}
+	return &Host{cfg: cfg, running: map[*process]struct{}{}, alive: map[*process]struct{}{}}
 }
 
-// Invoke passes an event to a process and returns the result. If ctx is done before a process takes the
-// event, the function never sees it; after that, the function keeps running, as on AWS.
+// Invoke passes an event to a process and returns the result. As on AWS, the event is handled even if ctx ends, also
+// during a cold start. Only an event that waits beyond the function's limit, or for a lost zone, ends with ctx.
 func (h *Host) Invoke(ctx context.Context, c Call) (Result, error) {
 	e := newEvent(c)
 	if err := h.enqueue(e); err != nil {
@@ -182,21 +177,15 @@ func (h *Host) Invoke(ctx context.Context, c Call) (Result, error) {
 	case <-ctx.Done():
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		if h.queue.Leave(e.place) {
+		switch _, hasSubnet := h.chooseSubnet(); {
+		case e.isWithinLimit && hasSubnet:
+		case h.queue.Leave(e.place):
 			e.deliverResult(Result{})
-		} else {
+		default:
 			h.queue.NoteFailure(e.waited)
 		}
 		return Result{}, ctx.Err()
 	}
-}
-
-// SetConcurrency changes the limit on the processes. Zero means Config.Concurrency. Surplus processes exit when they are idle.
-func (h *Host) SetConcurrency(n int) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.concurrency = cmp.Or(n, h.cfg.Concurrency)
-	h.startNeededProcesses()
 }
 
 // Pending returns the number of events that are queued or being handled.
@@ -217,15 +206,11 @@ func (h *Host) Note(line string) {
 
 // enqueue gives the event to an idle process, or lets it wait for the next one.
 func (h *Host) enqueue(e *event) error {
-	defer h.noteLimit()
+	defer h.noteWaits()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closed {
 		return ErrClosed
-	}
-	available := len(h.idle) + h.countStarting() + max(h.concurrency-len(h.running), 0)
-	if e.MustNotWait && h.queue.Len() >= available {
-		return lambda.ErrBusy
 	}
 	h.pending.Add(1)
 	e.onResult = func() { h.pending.Add(-1) }
@@ -243,6 +228,8 @@ func (h *Host) enqueue(e *event) error {
 		e.place = h.queue.Join(e)
 	}
 	h.startNeededProcesses()
+	limit, _ := h.limit()
+	e.isWithinLimit = h.Pending() <= limit
 	return nil
 }
 
@@ -258,22 +245,6 @@ func (h *Host) dequeue() *event {
 	return e
 }
 
-// noteLimit logs now and then that events wait because the function has all the processes that it may have.
-func (h *Host) noteLimit() {
-	h.mu.Lock()
-	limit := h.concurrency
-	isDue := len(h.running) >= limit && h.queue.Len() > h.countStarting() && time.Since(h.notedLimit) > noteInterval
-	if isDue {
-		h.notedLimit = time.Now()
-	}
-	h.mu.Unlock()
-	if isDue {
-		// A failing destination must not affect the function.
-		_, _ = fmt.Fprintf(h.cfg.Output, "postern: calls are waiting, because the function's processes are limited to %d; raise %s\n",
-			limit, h.cfg.ConcurrencySetting)
-	}
-}
-
 // awaitEvent returns the next event for a process; nil means that the process should end.
 func (h *Host) awaitEvent(gone <-chan struct{}, p *process) *event {
 	h.mu.Lock()
@@ -284,6 +255,7 @@ func (h *Host) awaitEvent(gone <-chan struct{}, p *process) *event {
 		return nil
 	case h.queue.Len() > 0:
 		e := h.dequeue()
+		h.startNeededProcesses()
 		h.mu.Unlock()
 		return e
 	}
@@ -354,36 +326,26 @@ func (h *Host) Restart() {
 	h.Start()
 }
 
-// startNeededProcesses starts a process for each event that waits. h.mu is held.
-func (h *Host) startNeededProcesses() {
-	for starting := h.countStarting(); starting < h.queue.Len() && len(h.running) < h.concurrency && !h.closed; starting++ {
-		h.startProcess()
-	}
-}
-
-// countStarting returns the number of processes that have not asked for an event yet. h.mu is held.
-func (h *Host) countStarting() (starting int) {
-	for p := range h.running {
-		if !p.initialized {
-			starting++
-		}
-	}
-	return starting
-}
-
-// startProcess starts a process, unless all subnets are lost. h.mu is held.
-func (h *Host) startProcess() {
+// startProcess starts a process, unless all subnets are lost or the open files are scarce. h.mu is held.
+func (h *Host) startProcess() (hasStarted bool) {
 	subnet, found := h.chooseSubnet()
 	if !found {
-		return
+		return false
+	}
+	release, ok := h.claimFiles()
+	if !ok {
+		return false
 	}
 	p := newProcess(h, subnet)
 	h.started++
 	h.alive[p] = struct{}{}
 	h.running[p] = struct{}{}
 	h.exits.Go(func() {
-		h.handleExit(p, p.run())
+		failure := p.run()
+		release()
+		h.handleExit(p, failure)
 	})
+	return true
 }
 
 // retire ensures that a process gets no more events.

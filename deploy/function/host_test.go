@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -47,6 +46,9 @@ func handle() {
 		_, _ = http.Post(base+"init/error", "", strings.NewReader(`{"errorType":"Test.Start","errorMessage":"as told"}`))
 		os.Exit(3)
 	}
+	if gate := os.Getenv("START_AFTER"); gate != "" {
+		awaitFile(gate)
+	}
 	for {
 		next, err := http.Get(base + "invocation/next")
 		if err != nil {
@@ -68,12 +70,7 @@ func handle() {
 		case o.Error != "":
 			answer, where = `{"errorMessage":"`+o.Error+`"}`, "/error"
 		case o.Until != "":
-			for {
-				if _, err := os.Stat(o.Until); err == nil {
-					break
-				}
-				time.Sleep(time.Millisecond)
-			}
+			awaitFile(o.Until)
 			answer = fmt.Sprint(os.Getpid())
 		}
 		res, err := http.Post(base+"invocation/"+id+where, "application/json", strings.NewReader(answer))
@@ -81,6 +78,15 @@ func handle() {
 			os.Exit(5)
 		}
 		_ = res.Body.Close()
+	}
+}
+
+func awaitFile(name string) {
+	for {
+		if _, err := os.Stat(name); err == nil {
+			return
+		}
+		time.Sleep(5 * time.Millisecond)
 	}
 }
 
@@ -385,9 +391,6 @@ func TestBusyFunction(t *testing.T) {
 	impatient, giveUp := context.WithCancel(t.Context())
 	start(impatient, "abandoned")
 	start(t.Context(), "last")
-	if _, err := h.Invoke(t.Context(), Call{MustNotWait: true}); !errors.Is(err, lambda.ErrBusy) {
-		t.Errorf("a call that must not wait got %v", err)
-	}
 	finish("first")
 	got := []string{<-results}
 	poll.Until(t, "the second event runs", func() bool {
@@ -402,7 +405,7 @@ func TestBusyFunction(t *testing.T) {
 	if got = append(got, <-results); !slices.Equal(got, []string{"first", "gave up", "last"}) {
 		t.Errorf("got the results %q", got)
 	}
-	if text, err := os.ReadFile(log.Name()); strings.Count(string(text), "limited to 1; raise --concurrency") != 1 {
+	if text, err := os.ReadFile(log.Name()); strings.Count(string(text), "limited to 1; raise --function-concurrency") != 1 {
 		t.Errorf("the log does not name the limit once: %v\n%s", err, text)
 	}
 }
@@ -414,7 +417,7 @@ func TestOrderAfterAbandonedCalls(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			h := New(Config{})
 			// No process starts, so all events wait.
-			h.concurrency = 0
+			h.cfg.Concurrency = 0
 			dequeue := func() *event {
 				h.mu.Lock()
 				defer h.mu.Unlock()
@@ -448,32 +451,5 @@ func TestOrderAfterAbandonedCalls(t *testing.T) {
 				t.Errorf("%s: got the events %q, want %q", relief, got, want)
 			}
 		})
-	}
-}
-
-// A call that must not wait is accepted for each process that the function may have, however many those are.
-func TestCallsThatMustNotWait(t *testing.T) {
-	for _, concurrency := range []int{1, 3} {
-		never := filepath.Join(t.TempDir(), "never")
-		url, h := serve(t, func(c *Config) { c.Concurrency = concurrency })
-		payload, _ := json.Marshal(order{Until: never})
-		for range concurrency {
-			if err := h.enqueue(newEvent(Call{Payload: payload, MustNotWait: true})); err != nil {
-				t.Fatalf("one of %d calls got %v", concurrency, err)
-			}
-		}
-		request, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, url, nil)
-		request.Header.Set(lambda.MustNotWaitHeader, "true")
-		response, err := http.DefaultClient.Do(request)
-		if err != nil {
-			t.Fatal(err)
-		}
-		response.Body.Close()
-		if response.Header.Get(lambda.MustNotWaitHeader) == "" {
-			t.Errorf("beside %d calls, another one got %s", concurrency, response.Status)
-		}
-		if err := os.WriteFile(never, nil, 0o600); err != nil {
-			t.Fatal(err)
-		}
 	}
 }

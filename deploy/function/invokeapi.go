@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/posternhq/postern/internal/aws/lambda"
 )
@@ -49,7 +50,6 @@ func (h *Host) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		ARN:           functionARN(name),
 		TraceID:       r.Header.Get("X-Amzn-Trace-Id"),
 		ClientContext: clientContext,
-		MustNotWait:   r.Header.Get(lambda.MustNotWaitHeader) != "",
 	}
 	call.Tail = r.Header.Get("X-Amz-Log-Type") == "Tail"
 	switch r.Header.Get("X-Amz-Invocation-Type") {
@@ -93,14 +93,12 @@ func decodeClientContext(header string) (string, error) {
 }
 
 func (h *Host) serveInvoke(w http.ResponseWriter, r *http.Request, call Call) {
+	began := time.Now()
 	result, err := h.Invoke(r.Context(), call)
+	reportWaits(w, began)
 	switch {
 	case errors.Is(err, ErrClosed):
 		WriteError(w, http.StatusServiceUnavailable, "ServiceException", err.Error())
-		return
-	case errors.Is(err, lambda.ErrBusy):
-		w.Header().Set(lambda.MustNotWaitHeader, "true")
-		WriteError(w, http.StatusTooManyRequests, "TooManyRequestsException", err.Error())
 		return
 	case errors.Is(err, ErrZoneLost):
 		WriteError(w, http.StatusInternalServerError, "ServiceException", err.Error())

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"time"
 
 	"github.com/posternhq/postern/internal/aws/lambda"
 )
@@ -25,6 +26,8 @@ func (h *Host) invokeWithStream(w http.ResponseWriter, r *http.Request, call Cal
 		_ = input.Close()
 	}()
 	w.Header().Set("X-Amz-Executed-Version", h.cfg.Version)
+	// The headers precede this call's own wait, so they describe the calls just before it.
+	reportWaits(w, time.Now().Add(-time.Second))
 	stream := lambda.NewStreamWriter(w)
 	if _, err := io.Copy(stream, output); err != nil {
 		// The client has disconnected.

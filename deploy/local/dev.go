@@ -95,6 +95,8 @@ type Config struct {
 	APILog io.Writer
 	// OtherServices are the servers to which the nodes forward requests for services that Postern lacks.
 	OtherServices forward.Targets
+	// FunctionConcurrency is passed to deployed.Config.
+	FunctionConcurrency int
 	// ObserveOperation is passed to controlplane.Config.
 	ObserveOperation rpc.Observer
 	// FailFast and ObserveCall are passed to controlplane.Config.
@@ -417,11 +419,12 @@ func (c *Cluster) assembleFunctions(open *listeners) error {
 		return err
 	}
 	c.functions = deployed.New(deployed.Config{
-		Conn:     conn,
-		Endpoint: "http://" + c.addresses.API,
-		Listener: ln,
-		Watch:    c.cfg.WatchFunction,
-		Logger:   c.cfg.Logger.With("component", "functions"),
+		Conn:        conn,
+		Endpoint:    "http://" + c.addresses.API,
+		Listener:    ln,
+		Concurrency: c.cfg.FunctionConcurrency,
+		Watch:       c.cfg.WatchFunction,
+		Logger:      c.cfg.Logger.With("component", "functions"),
 	})
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/posternhq/postern/deploy/function"
 	"github.com/posternhq/postern/deploy/setup"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/freeport"
@@ -44,6 +45,8 @@ type Layout struct {
 	DNSArgs []string
 	// OtherServices is --other-services of the nodes.
 	OtherServices string
+	// FunctionConcurrency limits the processes of each deployed function.
+	FunctionConcurrency int
 	// Settings and Accounts are committed once there is a leader; see setup.Config.
 	Settings *adminv1.Settings `json:"-"`
 	Accounts int
@@ -95,7 +98,7 @@ func (l *Layout) Differs(s *State) error {
 		}
 		is(flag, wanted, has)
 	}
-	port := func(flag string, wanted, has int) {
+	number := func(flag string, wanted, has int) {
 		if wanted != 0 {
 			is(flag, strconv.Itoa(wanted), strconv.Itoa(has))
 		}
@@ -111,8 +114,9 @@ func (l *Layout) Differs(s *State) error {
 	address("--listen-admin", l.Admin, a.Admin)
 	address("--listen-dns", l.Resolver, s.bindAddress(server.DNS))
 	address("--listen-proxy", l.Proxy, s.bindAddress(a.Proxy))
-	port("--authority-port", l.AuthorityPort, server.Authorities)
-	port("--edge-port", l.EdgePort, a.EdgePort)
+	number("--authority-port", l.AuthorityPort, server.Authorities)
+	number("--edge-port", l.EdgePort, a.EdgePort)
+	number("--function-concurrency", l.FunctionConcurrency, cmp.Or(s.FunctionConcurrency, function.DefaultConcurrency))
 	is("--other-services", l.OtherServices, s.OtherServices)
 	if l.EdgeStaleness != nil {
 		is("--max-staleness", l.EdgeStaleness.String(), s.MaxStaleness.String())
@@ -165,6 +169,7 @@ func (l *Layout) applyTo(s *State, binary, data string) error {
 		s.DNSArgs = l.DNSArgs
 	}
 	s.OtherServices = cmp.Or(l.OtherServices, s.OtherServices)
+	s.FunctionConcurrency = cmp.Or(l.FunctionConcurrency, s.FunctionConcurrency)
 	a := &s.Addresses
 	a.Data = data
 	a.CA = filepath.Join(data, "ca.pem")

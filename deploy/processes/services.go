@@ -161,10 +161,11 @@ func (s *Supervisor) newFunctionRunner(calls net.Listener) (*deployed.Runner, er
 	// The connection stays open until the process exits.
 	conn, err := s.dialCluster()
 	return deployed.New(deployed.Config{
-		Conn:     conn,
-		Endpoint: "http://" + s.state.Addresses.API,
-		Listener: calls,
-		Logger:   s.log.With("component", "functions"),
+		Conn:        conn,
+		Endpoint:    "http://" + s.state.Addresses.API,
+		Listener:    calls,
+		Concurrency: s.state.FunctionConcurrency,
+		Logger:      s.log.With("component", "functions"),
 	}), err
 }
 

@@ -43,6 +43,8 @@ type State struct {
 	DNSArgs []string `json:"dns_args,omitempty"`
 	// OtherServices is --other-services of the nodes.
 	OtherServices string `json:"other_services,omitempty"`
+	// FunctionConcurrency limits the processes of each deployed function. Zero selects the default.
+	FunctionConcurrency int `json:"function_concurrency,omitempty"`
 	// ElectionTimeout is --heartbeat of the nodes. Zero selects the default.
 	ElectionTimeout time.Duration `json:"election_timeout,omitempty"`
 	// MaxStaleness is the --max-staleness that new edges get. Zero means no limit.

@@ -30,6 +30,8 @@ type Reserves struct {
 	Burst bool `json:"burst,omitempty"`
 	// QuotaLeft is the number of requests that the client's quota still allows. It is nil without a quota.
 	QuotaLeft *int64 `json:"quota_left,omitempty"`
+	// FunctionLimit is set if the processes of a function have run out.
+	FunctionLimit FunctionLimit `json:"function_limit,omitempty"`
 }
 
 // Report is what an edge tells a client about a request.
@@ -55,6 +57,9 @@ func (r Report) String() string {
 	}
 	if r.QuotaLeft != nil {
 		text += ", quota-left=" + strconv.FormatInt(*r.QuotaLeft, 10)
+	}
+	if r.FunctionLimit != "" {
+		text += ", function-limit=" + string(r.FunctionLimit)
 	}
 	return text
 }
@@ -89,6 +94,8 @@ func parseReport(text string) Report {
 			report.AuthorizerCache = true
 		case "burst":
 			report.Burst = true
+		case "function-limit":
+			report.FunctionLimit = ParseFunctionLimit(value)
 		case "rate-limit":
 			if limit, err := strconv.ParseFloat(value, 64); err == nil {
 				report.RateLimit = &limit

@@ -1,6 +1,7 @@
 package requestclass
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/posternhq/postern/internal/evidence"
@@ -31,14 +32,19 @@ type Usage struct {
 	// RateLimit and QuotaLeft are the lowest values of these requests.
 	RateLimit float64
 	QuotaLeft int64
+	// FunctionLimit is the first limit for which calls have waited. Unlike the other fields, it includes failed requests.
+	FunctionLimit FunctionLimit
 }
 
 // Add counts a request.
 func (u *Usage) Add(r Reserves) { u.Merge(r.Times(1)) }
 
+// AddFailure notes what a failed request says about the reserves.
+func (u *Usage) AddFailure(r Reserves) { u.Merge(Usage{FunctionLimit: r.FunctionLimit}) }
+
 // Times returns the usage of n requests that have relied on the same reserves.
 func (r Reserves) Times(n int) Usage {
-	u := Usage{Requests: n}
+	u := Usage{Requests: n, FunctionLimit: r.FunctionLimit}
 	if r.StageCache {
 		u.StageCache = n
 	}
@@ -67,6 +73,7 @@ func (u *Usage) Merge(other Usage) {
 	if other.Metered > 0 && (u.Metered == 0 || other.QuotaLeft < u.QuotaLeft) {
 		u.QuotaLeft = other.QuotaLeft
 	}
+	u.FunctionLimit = cmp.Or(u.FunctionLimit, other.FunctionLimit)
 	u.Requests += other.Requests
 	u.StageCache += other.StageCache
 	u.AuthorizerCache += other.AuthorizerCache

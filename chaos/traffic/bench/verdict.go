@@ -296,6 +296,9 @@ func (c *Config) requireNoStall(result *evidence.Result, r *Report) {
 // doubtReserves computes what the load would get once a throttle's burst or a quota has run out.
 func (c *Config) doubtReserves(result *evidence.Result, r *Report) {
 	usage := r.usage
+	if usage.FunctionLimit != "" {
+		result.Exclude("%s", usage.FunctionLimit.Warning())
+	}
 	if usage.StageCache > 0 {
 		result.Exclude("The backend under load, because %d of %d successful responses came from the stage's cache.",
 			usage.StageCache, usage.Requests)

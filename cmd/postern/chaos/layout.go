@@ -14,6 +14,7 @@ import (
 	"github.com/posternhq/postern/chaos"
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/deploy/function"
 	"github.com/posternhq/postern/dnsprop/propagation"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
@@ -29,6 +30,7 @@ type layout struct {
 	DNSSpeed        *float64       `name:"dns-speed" help:"Speed of that cluster's DNS clock: 60 runs a minute in a second. The default is 1." placeholder:"N"`
 	MaxStaleness    []string       `help:"How long that cluster's edges serve without contact to the nodes: 30s for all edges, or edge2=30s for one. 0 means no bound." placeholder:"[EDGE=]DURATION"`
 	ElectionTimeout *time.Duration `help:"How long that cluster's followers wait for a silent leader. The default is 1s." placeholder:"DURATION"`
+	cli.FunctionFlags
 
 	// arguments holds the command line.
 	arguments []string
@@ -104,6 +106,7 @@ func (l *layout) parseBounds() error {
 // overrides returns what the flags state about the cluster.
 func (l *layout) overrides() experiment.Cluster {
 	c := experiment.Cluster{DNSProfile: l.dns.GetDnsProfile(), CustomDNS: l.dns.GetCustomDnsProfile(), MaxStaleness: l.bounds}
+	c.FunctionConcurrency = int(l.FunctionConcurrency)
 	if l.Nodes != experiment.DefaultNodes || slices.Contains(l.typed, "nodes") {
 		c.Nodes = l.Nodes
 	}
@@ -136,6 +139,9 @@ func (c *onCluster) runningCluster(ctx context.Context, e *experiment.Experiment
 	if !c.drawn {
 		wanted = wanted.Or(e.Cluster)
 	}
+	if actual.FunctionConcurrency == 0 && wanted.FunctionConcurrency == function.DefaultConcurrency {
+		wanted.FunctionConcurrency = 0
+	}
 	if unmet := wanted.Unmet(actual); unmet != "" {
 		return actual, fmt.Errorf("the run asks for %s, but the cluster in %s has %v; "+
 			"without --dir and POSTERN_CLUSTER_DIR, the run starts the cluster that it needs", unmet, c.Dir, actual)
@@ -166,6 +172,9 @@ func (l *layout) layoutFlags() (f flags) {
 	}
 	if l.ElectionTimeout != nil {
 		f = append(f, "--election-timeout", l.ElectionTimeout.String())
+	}
+	if l.FunctionConcurrency != 0 {
+		f = append(f, "--function-concurrency", fmt.Sprint(l.FunctionConcurrency))
 	}
 	return f
 }

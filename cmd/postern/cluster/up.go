@@ -7,7 +7,6 @@ import (
 	"maps"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -22,44 +21,32 @@ import (
 )
 
 type upCmd struct {
-	Dir        string   `env:"POSTERN_CLUSTER_DIR" help:"Directory of the cluster, with its data and logs. By default postern/cluster in the user's cache directory, so that the commands work from any directory." placeholder:"DIR" type:"path"`
-	Nodes      count    `help:"Number of control-plane nodes: 1, 3 or 5. A new cluster has 3." placeholder:"N"`
-	Edges      count    `help:"Number of edges. A new cluster has 2." placeholder:"N"`
-	DNS        count    `name:"dns" help:"Number of DNS servers. A new cluster has 1, or one for each zone of --azs." placeholder:"N"`
-	AZs        []string `name:"azs" help:"Availability zones across which the processes are distributed, such as a,b or us-west-2a,us-west-2b. Each edge then serves only the endpoints in its zone. By default every edge serves all zones." placeholder:"AZ"`
-	Accounts   int      `help:"Number of accounts to create, up to 5, each with an access key of its root user. The first is 123456789012, the second 444455556666." placeholder:"N"`
-	Foreground bool     `help:"Stay in the foreground, and stop the cluster at Ctrl-C."`
-	Ports      string   `enum:"default,auto" default:"default" help:"How to choose the ports that no flag sets: default uses the ports of postern dev, and auto picks free ports, so that several clusters can run side by side." placeholder:"default|auto"`
-	Host       string   `help:"Address on which the API, the public resolver and the VPC proxy listen; 127.0.0.1 by default. 0.0.0.0 means all IPv4 and IPv6 addresses, which exposes the cluster to other containers and, through published ports, to the host. Callers are not authenticated: anyone who reaches these ports can change everything, and can make the cluster call any server that it can reach." placeholder:"IP"`
-	API        string   `name:"listen-api" help:"Address of the AWS-compatible API, which forwards to a healthy node. 127.0.0.1:4780 by default." placeholder:"HOST:PORT"`
-	GRPC       string   `name:"listen-grpc" help:"gRPC address of the first node. 127.0.0.1:4781 by default." placeholder:"HOST:PORT"`
-	Admin      string   `name:"listen-admin" help:"Address of /readyz and of the /metrics of all processes. 127.0.0.1:4782 by default." placeholder:"HOST:PORT"`
-	Resolver   string   `name:"listen-dns" help:"Address of the public resolver. 127.0.0.1:4753 by default." placeholder:"HOST:PORT"`
-	DNSPort    int      `name:"authority-port" help:"First of the four consecutive ports of the name servers. 4754 by default." placeholder:"PORT"`
-	Proxy      string   `name:"listen-proxy" help:"Address of the SOCKS5 and HTTP CONNECT proxy for clients inside VPCs. 127.0.0.1:4790 by default." placeholder:"HOST:PORT"`
-	EdgePort   int      `name:"edge-port" help:"Port of the endpoints' addresses, and of public APIs on 127.0.0.1. 8443 by default." placeholder:"PORT"`
-	ReadyFile  string   `name:"ready-file" help:"Write all addresses to this file, as JSON, when the cluster is ready." placeholder:"FILE" type:"path"`
+	Dir        string    `env:"POSTERN_CLUSTER_DIR" help:"Directory of the cluster, with its data and logs. By default postern/cluster in the user's cache directory, so that the commands work from any directory." placeholder:"DIR" type:"path"`
+	Nodes      cli.Count `help:"Number of control-plane nodes: 1, 3 or 5. A new cluster has 3." placeholder:"N"`
+	Edges      cli.Count `help:"Number of edges. A new cluster has 2." placeholder:"N"`
+	DNS        cli.Count `name:"dns" help:"Number of DNS servers. A new cluster has 1, or one for each zone of --azs." placeholder:"N"`
+	AZs        []string  `name:"azs" help:"Availability zones across which the processes are distributed, such as a,b or us-west-2a,us-west-2b. Each edge then serves only the endpoints in its zone. By default every edge serves all zones." placeholder:"AZ"`
+	Accounts   int       `help:"Number of accounts to create, up to 5, each with an access key of its root user. The first is 123456789012, the second 444455556666." placeholder:"N"`
+	Foreground bool      `help:"Stay in the foreground, and stop the cluster at Ctrl-C."`
+	Ports      string    `enum:"default,auto" default:"default" help:"How to choose the ports that no flag sets: default uses the ports of postern dev, and auto picks free ports, so that several clusters can run side by side." placeholder:"default|auto"`
+	Host       string    `help:"Address on which the API, the public resolver and the VPC proxy listen; 127.0.0.1 by default. 0.0.0.0 means all IPv4 and IPv6 addresses, which exposes the cluster to other containers and, through published ports, to the host. Callers are not authenticated: anyone who reaches these ports can change everything, and can make the cluster call any server that it can reach." placeholder:"IP"`
+	API        string    `name:"listen-api" help:"Address of the AWS-compatible API, which forwards to a healthy node. 127.0.0.1:4780 by default." placeholder:"HOST:PORT"`
+	GRPC       string    `name:"listen-grpc" help:"gRPC address of the first node. 127.0.0.1:4781 by default." placeholder:"HOST:PORT"`
+	Admin      string    `name:"listen-admin" help:"Address of /readyz and of the /metrics of all processes. 127.0.0.1:4782 by default." placeholder:"HOST:PORT"`
+	Resolver   string    `name:"listen-dns" help:"Address of the public resolver. 127.0.0.1:4753 by default." placeholder:"HOST:PORT"`
+	DNSPort    int       `name:"authority-port" help:"First of the four consecutive ports of the name servers. 4754 by default." placeholder:"PORT"`
+	Proxy      string    `name:"listen-proxy" help:"Address of the SOCKS5 and HTTP CONNECT proxy for clients inside VPCs. 127.0.0.1:4790 by default." placeholder:"HOST:PORT"`
+	EdgePort   int       `name:"edge-port" help:"Port of the endpoints' addresses, and of public APIs on 127.0.0.1. 8443 by default." placeholder:"PORT"`
+	ReadyFile  string    `name:"ready-file" help:"Write all addresses to this file, as JSON, when the cluster is ready." placeholder:"FILE" type:"path"`
 
 	MaxStaleness *time.Duration `name:"max-staleness" help:"Make every edge deny all requests after this long without contact with the control plane. The cluster remembers the value, also for edges that are added later. 0 means no limit, which is the default of a new cluster." placeholder:"DURATION"`
 
 	cli.ExistingFlags
+	cli.FunctionFlags
 	cli.OtherServicesFlags
 	cli.SecondaryFlags
 	Resolvers    []string `name:"resolver" sep:";" help:"Add a resolver with its own caches and options, on the next port after those of the name servers. The names public and vpc set the options of the default resolvers. Repeatable." placeholder:"NAME:OPTIONS"`
 	cli.Settings `group:"settings"`
-}
-
-// count is the value of a flag for a number of processes. 0 means that the flag was not given.
-type count int
-
-// UnmarshalText is called by kong for a flag that is given.
-func (c *count) UnmarshalText(text []byte) error {
-	n, err := strconv.Atoi(string(text))
-	if err != nil || n < 1 {
-		return fmt.Errorf("%q: must be a number above 0", text)
-	}
-	*c = count(n)
-	return nil
 }
 
 // Help is shown by `postern cluster up --help`.
@@ -130,17 +117,18 @@ func (c *upCmd) Run(ctx context.Context, g *cli.Globals) error {
 	}
 	layout := processes.Layout{
 		Nodes: int(c.Nodes), Edges: int(c.Edges), DNS: int(c.DNS), AZs: c.AZs, FreePorts: c.Ports == "auto", Host: c.Host,
-		API:           c.API,
-		GRPC:          c.GRPC,
-		Admin:         c.Admin,
-		Resolver:      c.Resolver,
-		Proxy:         c.Proxy,
-		AuthorityPort: c.DNSPort,
-		EdgePort:      c.EdgePort,
-		EdgeStaleness: c.MaxStaleness,
-		DNSArgs:       c.dnsArguments(),
-		OtherServices: c.OtherServices.String(),
-		Settings:      settings, Accounts: c.Accounts, ReadyFile: c.ReadyFile,
+		API:                 c.API,
+		GRPC:                c.GRPC,
+		Admin:               c.Admin,
+		Resolver:            c.Resolver,
+		Proxy:               c.Proxy,
+		AuthorityPort:       c.DNSPort,
+		EdgePort:            c.EdgePort,
+		EdgeStaleness:       c.MaxStaleness,
+		DNSArgs:             c.dnsArguments(),
+		OtherServices:       c.OtherServices.String(),
+		FunctionConcurrency: int(c.FunctionConcurrency),
+		Settings:            settings, Accounts: c.Accounts, ReadyFile: c.ReadyFile,
 	}
 	binary, err := os.Executable()
 	if err != nil {

@@ -20,6 +20,7 @@ import (
 	"github.com/posternhq/postern/deploy/setup"
 	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/httpguard"
+	"github.com/posternhq/postern/internal/requestclass"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
@@ -33,7 +34,7 @@ type serveCmd struct {
 	Advertise   string        `name:"advertise-address" help:"Address at which edges and nodes reach the Invoke API, if it differs from --listen." placeholder:"HOST[:PORT]"`
 	Timeout     time.Duration `default:"30s" help:"Time for one event, after which the handler is killed."`
 	ReadyFile   string        `name:"ready-file" help:"Write the function's URL to this file, as JSON, once the cluster has registered it. The file is removed when the command exits." placeholder:"FILE"`
-	Concurrency int           `default:"10" help:"Maximum number of concurrent events, each in its own process. Further events wait."`
+	Concurrency int           `default:"100" help:"Maximum number of concurrent events, each in its own process. Further events wait."`
 }
 
 // Help is shown by `postern function serve --help`.
@@ -85,7 +86,7 @@ func (c *serveCmd) Run(ctx context.Context, g *cli.Globals) error {
 	log := &journal{g: g, name: c.Name}
 	host := function.New(function.Config{
 		Name: c.Name, Command: command, Dir: c.Dir, Handler: c.Handler,
-		Timeout: c.Timeout, Concurrency: c.Concurrency, Output: log, Done: log.done,
+		Timeout: c.Timeout, Concurrency: c.Concurrency, ConcurrencySetting: requestclass.LimitOfServe, Output: log, Done: log.done,
 	})
 	defer host.Close()
 	at := place{Function: c.Name, URL: url}
@@ -143,14 +144,15 @@ func (c *serveCmd) deployed(ctx context.Context, g *cli.Globals) error {
 	}
 	defer l.Close()
 	runner := deployed.New(deployed.Config{
-		Conn:        conn,
-		Endpoint:    c.API[0],
-		Connect:     c.Connect,
-		Listener:    l,
-		Advertise:   advertised,
-		Token:       rand.Text(),
-		Concurrency: c.Concurrency,
-		Logger:      g.Logger(slog.LevelInfo),
+		Conn:               conn,
+		Endpoint:           c.API[0],
+		Connect:            c.Connect,
+		Listener:           l,
+		Advertise:          advertised,
+		Token:              rand.Text(),
+		Concurrency:        c.Concurrency,
+		ConcurrencySetting: requestclass.LimitOfServe,
+		Logger:             g.Logger(slog.LevelInfo),
 	})
 	tell := func(ctx context.Context, url string) error {
 		_, err := adminv1.NewAdminClient(conn).UpdateSettings(

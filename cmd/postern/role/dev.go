@@ -39,6 +39,7 @@ type Dev struct {
 	drainFlags
 	apiLogFlags
 	cli.ExistingFlags
+	cli.FunctionFlags
 	cli.OtherServicesFlags
 	cli.SecondaryFlags
 	cli.ResolverFlags
@@ -146,7 +147,8 @@ func (c *Dev) Run(ctx context.Context, g *cli.Globals) error {
 		DrainTimeout: c.DrainTimeout,
 		Faults:       &fault.Local{},
 		APILog:       apiLog, OtherServices: c.OtherServices,
-		Logger: g.Logger(slog.LevelWarn),
+		FunctionConcurrency: int(c.FunctionConcurrency),
+		Logger:              g.Logger(slog.LevelWarn),
 	})
 	if err != nil {
 		return err

@@ -38,6 +38,7 @@ import (
 	"github.com/posternhq/postern/internal/aws/lambda"
 	"github.com/posternhq/postern/internal/httpguard"
 	"github.com/posternhq/postern/internal/liveness"
+	"github.com/posternhq/postern/internal/requestclass"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
 )
@@ -61,6 +62,8 @@ type Config struct {
 	Token string
 	// Concurrency limits the processes of each function that has no reserved concurrency. Zero means function.DefaultConcurrency.
 	Concurrency int
+	// ConcurrencySetting is passed to function.Config.
+	ConcurrencySetting requestclass.FunctionLimit
 	// Watch, if set, returns the Record in which a revision notes what happens to it. It is called for each revision
 	// that is loaded, with the name or ARN under which the function is called.
 	Watch  func(called string) *Record

@@ -64,7 +64,7 @@ func (r *Runner) prepareCode(
 		Env:                append(run.env, r.functionVariables(cfg, task, layers, home, out)...),
 		Timeout:            time.Duration(cfg.GetTimeout()) * time.Second,
 		Concurrency:        r.cfg.Concurrency,
-		ConcurrencySetting: "its reserved concurrency, with aws lambda put-function-concurrency",
+		ConcurrencySetting: r.cfg.ConcurrencySetting,
 		Output:             out,
 		LogFormat:          logFormat(cfg.GetLoggingConfig()),
 	}

@@ -39,15 +39,7 @@ type Call struct {
 	Credentials aws.Credentials
 	// Time is the time at which the request is signed.
 	Time time.Time
-	// MustNotWait asks the server to refuse the call instead of queuing it. Only Postern's own servers understand that.
-	MustNotWait bool
 }
-
-// MustNotWaitHeader marks a request with Call.MustNotWait, and the response that refuses it.
-const MustNotWaitHeader = "X-Postern-Must-Not-Wait"
-
-// ErrBusy is the error of a call with MustNotWait that would have had to wait for another call.
-var ErrBusy = errors.New("all processes of the function are busy")
 
 // StoredPayload is an event that need not be in one piece of memory.
 type StoredPayload interface {
@@ -94,9 +86,6 @@ func (e *Endpoint) Request(ctx context.Context, c Call) (*http.Request, error) {
 	req.URL, req.Host = &to, to.Host
 	for name, values := range c.Header {
 		req.Header[http.CanonicalHeaderKey(name)] = values
-	}
-	if c.MustNotWait {
-		req.Header.Set(MustNotWaitHeader, "true")
 	}
 	if req.Header.Get("Content-Type") == "" {
 		req.Header.Set("Content-Type", "application/json")

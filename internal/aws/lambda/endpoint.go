@@ -94,24 +94,15 @@ func (e *Endpoint) TakesTurns() bool { return e.fixed }
 
 // Turn waits until the server can accept another call. Only a server for a single function, such as a
 // container image, needs this, because it handles one event at a time. The caller must call done after it
-// has read the response. If mustNotWait is true, Turn returns ErrBusy instead of waiting.
-func (e *Endpoint) Turn(ctx context.Context, mustNotWait bool) (done func(), err error) {
+// has read the response.
+func (e *Endpoint) Turn(ctx context.Context) (done func(), err error) {
 	if !e.TakesTurns() {
 		return func() {}, nil
-	}
-	if mustNotWait {
-		// A free turn begins even if its context has ended.
-		var stop context.CancelFunc
-		ctx, stop = context.WithCancel(ctx)
-		stop()
 	}
 	ticket := containerTurns.Ticket(e.base.String())
 	// Only the call's own timeout limits its wait.
 	ticket.Admit()
 	turn, err := ticket.Begin(ctx, 0)
-	if err != nil && mustNotWait {
-		return nil, ErrBusy
-	}
 	if err != nil {
 		return nil, err
 	}

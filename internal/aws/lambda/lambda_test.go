@@ -123,23 +123,20 @@ func TestARNOf(t *testing.T) {
 	}
 }
 
-func TestOnlyACallThatMustNotWaitIsRefusedATurn(t *testing.T) {
+func TestEndpointsOfOneServerShareItsTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e, _ := ParseEndpoint("orders", "http://x/invocations")
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		done, err := e.Turn(ctx, true)
+		done, err := e.Turn(ctx)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer done()
 		// Another edge, or another version of the settings, has an Endpoint of its own.
 		e, _ = ParseEndpoint("*", "http://x/invocations")
-		if _, err := e.Turn(ctx, true); !errors.Is(err, ErrBusy) || ctx.Err() != nil {
-			t.Errorf("a call that must not wait got %v, and its context has %v", err, ctx.Err())
-		}
-		if _, err := e.Turn(ctx, false); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("a call that may wait got %v", err)
+		if _, err := e.Turn(ctx); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("the second call got %v", err)
 		}
 	})
 }

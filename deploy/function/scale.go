@@ -1,0 +1,129 @@
+package function
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/posternhq/postern/internal/fairshare"
+	"github.com/posternhq/postern/internal/requestclass"
+)
+
+// As on Lambda, a function gets a process for each concurrent call. Three rules keep one machine usable:
+//
+//   - Processes start a few at a time, so a burst of short calls is over before it has started many.
+//   - A function has a limit, beyond which calls wait.
+//   - All functions together get only a share of the open files, which the edges in the same process need too.
+
+const (
+	// DefaultConcurrency is the default limit on a function's processes.
+	DefaultConcurrency = 100
+	// assuredProcesses is how many processes a function can start at once, and without regard to the open files.
+	assuredProcesses = 10
+	// maxStarting is how many processes may be initializing when a further process starts.
+	maxStarting = 4
+	// filesPerProcess counts the listener and the connection of the Runtime API, the pipe of the output, and the descriptors that
+	// watch the process and intercept its connections.
+	filesPerProcess = 7
+	// noteInterval is how often the log says that events wait for the limit on the processes.
+	noteInterval = time.Minute
+)
+
+// furtherProcesses counts the processes of all functions beyond their assured ones. They may hold a quarter of the open files.
+var furtherProcesses = &fairshare.Limit{Size: fairshare.Files.Size / 4 / filesPerProcess}
+
+// wait describes a time at which calls waited for a limit.
+type wait struct {
+	at    time.Time
+	limit requestclass.FunctionLimit
+}
+
+// lastWait is shared by all functions, because a call is also delayed by the functions that its handler invokes.
+var lastWait atomic.Pointer[wait]
+
+// SetConcurrency changes the limit on the processes to a reserved concurrency. Zero means Config.Concurrency. Surplus processes exit
+// when they are idle.
+func (h *Host) SetConcurrency(reserved int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.reserved = reserved
+	h.startNeededProcesses()
+}
+
+// limit returns how many processes the function may have now, and the setting that decides that. h.mu is held.
+func (h *Host) limit() (processes int, setting requestclass.FunctionLimit) {
+	processes = cmp.Or(h.reserved, h.cfg.Concurrency)
+	switch {
+	case h.lacksFiles && len(h.running) >= assuredProcesses && len(h.running) < processes:
+		return len(h.running), requestclass.LimitOfFiles
+	case h.reserved > 0:
+		return processes, requestclass.LimitReserved
+	}
+	return processes, h.cfg.ConcurrencySetting
+}
+
+// startNeededProcesses starts processes for the events that wait. h.mu is held.
+func (h *Host) startNeededProcesses() {
+	concurrency := cmp.Or(h.reserved, h.cfg.Concurrency)
+	for starting := h.countStarting(); starting < h.queue.Len() && len(h.running) < concurrency && !h.closed; starting++ {
+		if len(h.running) >= assuredProcesses && starting >= maxStarting || !h.startProcess() {
+			return
+		}
+	}
+}
+
+// claimFiles counts the files of a new process. ok is false if they are scarce, and the process is not an assured one. h.mu is held.
+func (h *Host) claimFiles() (release func(), ok bool) {
+	const holder = "the processes of functions"
+	process := furtherProcesses.Claim(holder)
+	files := fairshare.Files.Claim(holder)
+	release = func() {
+		process.Release()
+		files.Release()
+	}
+	hasFiles := files.Take(filesPerProcess) == nil
+	h.lacksFiles = len(h.running) >= assuredProcesses && (!hasFiles || process.Take(1) != nil)
+	if h.lacksFiles {
+		release()
+	}
+	return release, !h.lacksFiles
+}
+
+// countStarting returns the number of processes that have not asked for an event yet. h.mu is held.
+func (h *Host) countStarting() (starting int) {
+	for p := range h.running {
+		if !p.initialized {
+			starting++
+		}
+	}
+	return starting
+}
+
+// noteWaits records that events wait because the function has reached its limit, and logs that now and then.
+func (h *Host) noteWaits() {
+	h.mu.Lock()
+	processes, setting := h.limit()
+	areWaiting := h.Pending() > processes && h.queue.Len() > 0
+	isDue := areWaiting && time.Since(h.notedLimit) > noteInterval
+	if isDue {
+		h.notedLimit = time.Now()
+	}
+	h.mu.Unlock()
+	if areWaiting {
+		lastWait.Store(&wait{at: time.Now(), limit: setting})
+	}
+	if isDue {
+		// A failing destination must not affect the function.
+		_, _ = fmt.Fprintf(h.cfg.Output, "postern: calls are waiting, because the function's processes are limited to %d; raise %s\n",
+			processes, setting.Setting())
+	}
+}
+
+// reportWaits tells the caller of the Invoke API if calls have waited for a limit since a time.
+func reportWaits(w http.ResponseWriter, since time.Time) {
+	if last := lastWait.Load(); last != nil && !last.at.Before(since) {
+		w.Header().Set(requestclass.FunctionLimitHeader, string(last.limit))
+	}
+}
