@@ -48,7 +48,8 @@ func CheckActTogether(e *experiment.Experiment) error {
 		}
 		later := a.Provider.Postern.Fault
 		if i := slices.IndexFunc(earlier, later.Replaces); i >= 0 {
-			return fmt.Errorf("%q would end %q, because a target has one fault at a time. Faults of two targets act together, such as %s",
+			return fmt.Errorf("%q would end %q, because a target has one fault at a time. Faults of two targets or selectors act together, "+
+				"such as %s",
 				later, earlier[i], describeCompatiblePair(earlier[i], later))
 		}
 		earlier = append(earlier, later)
@@ -56,10 +57,12 @@ func CheckActTogether(e *experiment.Experiment) error {
 	return nil
 }
 
-// describeCompatiblePair returns faults that are like a pair with one target, but have two.
+// describeCompatiblePair returns faults that are like a pair with one target, but act together.
 func describeCompatiblePair(first, second fault.Fault) string {
 	note := ""
 	switch {
+	case second.Kind == fault.API && second.Selector.Path == "":
+		second.Selector.Path = "/*"
 	case second.IsOfAllAPIs():
 		second.On = fault.Targets{"private"}
 		note = ", where private is the API behind {{url}}"

@@ -14,8 +14,10 @@ func TestFaultsThatCannotActTogether(t *testing.T) {
 		// suggested is empty if the faults act together.
 		suggested string
 	}{
-		{"api all status 503", "api all slow 10ms", "api private slow 10ms"},
-		{"api shop status 503", "api shop slow 10ms", "api all slow 10ms"},
+		{"api all status 503", "api all slow 10ms", "api all /* slow 10ms"},
+		{"api shop GET status 503", "api shop GET slow 10ms", "api shop GET /* slow 10ms"},
+		{"api all /* status 503", "api all /* slow 10ms", "api private /* slow 10ms"},
+		{"api shop /pets status 503", "api shop /pets slow 10ms", "api all /pets slow 10ms"},
 		{"function f down", "function f slow 1s", "api all slow 1s"},
 		{"dns all lag 1s", "dns all lag 2s", "dns ns1 lag 2s"},
 		{"api all status 503", "api shop slow 10ms", ""},

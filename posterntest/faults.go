@@ -13,7 +13,8 @@ import (
 
 // AddFault injects a fault until ClearFaults is called. The text has the syntax of `postern fault add`:
 //
-//	api NAME[/STAGE]    status CODE | slow TIME [JITTER] | down, each with an optional PERCENT or first N
+//	api NAME[/STAGE] [METHOD] [/PATH] [header NAME=VALUE]
+//	                    status CODE | slow TIME [JITTER] | down, each with an optional PERCENT or first N
 //	backend HOST:PORT   as for api | refuse [first N] | cut SIZE [first N]
 //	calls WHAT          as for api | quotas | throttle [PERCENT] [first N]
 //	dns NAME            down [PERCENT] | servfail [PERCENT] | slow TIME [PERCENT] | lag TIME | lost | reorder

@@ -41,12 +41,12 @@ func regionOutages(q *request, t *compile.Table) outage.List {
 	return t.Outages().InRegion(q.api.Region)
 }
 
-// apiOutages returns the outages of the API's stage.
+// apiOutages returns the outages of the API that select the request.
 func apiOutages(q *request, t *compile.Table) outage.List {
 	if len(t.Outages()) == 0 {
 		return nil
 	}
-	outages := t.Outages().OfAPI(q.api.ID, q.stageName)
+	outages := t.Outages().OfRequest(q.api.ID, q.stageName, q.pathAfterStage, q.httpRequest)
 	if isPreflight(q.httpRequest) {
 		// A page can read a status only after a successful preflight, and does not know of that request.
 		return outages.WithoutFirst().Where(func(o *outagev1.Outage) bool { return o.GetStatus() == 0 })

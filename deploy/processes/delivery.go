@@ -132,7 +132,9 @@ func (f *Faults) sendFaultsTo(ctx context.Context, name string, addresses map[st
 	f.mu.Lock()
 	var sent []*lease
 	for _, l := range f.leases {
-		if l.isActive() && concernsProcess(l.fault, name) {
+		// A DNS server of an earlier release would refuse the whole list for a selector, whose hits only edges count.
+		isNeeded := l.fault.Selector.IsZero() || l.fault.IsCountedBy(process.Role)
+		if l.isActive() && concernsProcess(l.fault, name) && isNeeded {
 			want = append(want, fault.Leased{ID: l.counterID(), Fault: l.fault})
 			sent = append(sent, l)
 		}

@@ -102,8 +102,9 @@ type Fault struct {
 	On, To Targets
 	Both   bool
 	// Address is a Backend's HOST:PORT.
-	Address string
-	Effect  Effect
+	Address  string
+	Selector Selector
+	Effect   Effect
 
 	// Time is the duration for Delay, Slow, Loop, Lag and Late, or the size of a clock's jump, which may be
 	// negative.
@@ -158,6 +159,7 @@ func (f Fault) String() string {
 		words = append(words, f.Address)
 	case f.IsOutage():
 		words = append(words, quoteOutageTarget(f.Kind, f.On.String()))
+		words = append(words, f.Selector.words()...)
 	default:
 		words = append(words, f.On.String())
 	}

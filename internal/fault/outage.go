@@ -12,23 +12,31 @@ import (
 
 // parseOutageTarget returns the target that a word names, without any quotes.
 func parseOutageTarget(kind Kind, word string) (string, error) {
-	if !strings.HasPrefix(word, `"`) {
-		return word, checkOutageTarget(kind, word)
-	}
-	target, err := strconv.Unquote(word)
+	target, err := unquote(word)
 	if err != nil {
-		return "", fmt.Errorf("%s: the closing quote is missing", word)
+		return "", err
 	}
 	return target, checkOutageTarget(kind, target)
 }
 
+// unquote removes the double quotes of a word that has any.
+func unquote(word string) (string, error) {
+	if !strings.HasPrefix(word, `"`) {
+		return word, nil
+	}
+	text, err := strconv.Unquote(word)
+	if err != nil {
+		return "", fmt.Errorf("%s: the closing quote is missing", word)
+	}
+	return text, nil
+}
+
 // quoteOutageTarget puts a target in quotes if Parse would not read it as a target otherwise.
 func quoteOutageTarget(kind Kind, target string) string {
-	_, isEffect := forms[kind][Effect(target)]
-	if isEffect || strings.ContainsFunc(target, endsWord) || strings.HasPrefix(target, `"`) {
+	if _, isEffect := forms[kind][Effect(target)]; isEffect || strings.HasPrefix(target, `"`) {
 		return strconv.Quote(target)
 	}
-	return target
+	return quoteIfSplit(target)
 }
 
 // checkOutageTarget checks the form of an outage's target. Only the cluster knows whether the target exists.
@@ -47,12 +55,15 @@ func checkOutageTarget(kind Kind, word string) error {
 	return nil
 }
 
-// OutageID returns the ID under which the cluster stores an outage. A resource has only one outage at a time, whereas
-// calls can be both slow and throttled.
+// OutageID returns the ID under which the cluster stores an outage. A resource has only one outage for each selector,
+// whereas calls can be both slow and throttled.
 func (f Fault) OutageID() string {
 	id := string(f.Kind) + "/" + f.On.String()
-	if f.Kind == Calls {
+	switch {
+	case f.Kind == Calls:
 		return id + "/" + string(f.Effect)
+	case !f.Selector.IsZero():
+		return id + "~" + f.Selector.id()
 	}
 	return id
 }

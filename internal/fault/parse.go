@@ -18,7 +18,7 @@ import (
 const bothWays = "links"
 
 // Parse reads the text of a fault. It is made of words, so that a shell needs no quotes. Only the
-// target of an outage can be in double quotes, because a Name tag can contain spaces and commas.
+// target of an outage, a path and a header can be in double quotes, because they can contain spaces and commas.
 func Parse(text string) (Fault, error) { return newParser(text).whole(text) }
 
 // ParseAllowingZero is like Parse, but accepts zero as a time or a percentage. Such a fault is a placebo, which describes the first
@@ -45,18 +45,27 @@ func (p *parser) whole(text string) (Fault, error) {
 	return f, nil
 }
 
-// ParseArguments reads a fault from the arguments of a command. A shell has removed the quotes around a target that
-// contains spaces.
+// ParseArguments reads a fault from the arguments of a command. A shell has removed the quotes around a target, a path or
+// a header that contains spaces.
 func ParseArguments(arguments []string) (Fault, error) {
-	f, err := Parse(strings.Join(arguments, " "))
-	if err == nil || len(arguments) < 3 || !slices.Contains(outageKinds, Kind(arguments[0])) {
-		return f, err
-	}
-	if !strings.ContainsAny(arguments[1], " ,") || strings.HasPrefix(arguments[1], `"`) {
-		return f, err
+	if len(arguments) < 3 || !slices.Contains(outageKinds, Kind(arguments[0])) {
+		return Parse(strings.Join(arguments, " "))
 	}
 	quoted := slices.Clone(arguments)
-	quoted[1] = strconv.Quote(quoted[1])
+	quote := func(i int) {
+		if !strings.HasPrefix(quoted[i], `"`) {
+			quoted[i] = quoteIfSplit(quoted[i])
+		}
+	}
+	for i := 2; i < len(arguments); i++ {
+		if arguments[i-1] == headerKeyword || isPath(arguments[i]) {
+			quote(i)
+		}
+	}
+	if f, err := Parse(strings.Join(quoted, " ")); err == nil {
+		return f, nil
+	}
+	quote(1)
 	return Parse(strings.Join(quoted, " "))
 }
 
@@ -133,6 +142,10 @@ func unknownEffect(kind Kind, effect Effect) error {
 		return fmt.Errorf("%w; to throttle requests, use status 429", err)
 	case (effect == Refuse || effect == Cut) && hasStatus:
 		return fmt.Errorf("%w; to break connections, use `backend HOST:PORT %s` or `links clients edges cut`", err, effect)
+	case kind == API && effect != "":
+		return fmt.Errorf("%w; %s", err, selectorSyntax)
+	case beginsSelector(string(effect)):
+		return fmt.Errorf("%w; only an api fault can select requests", err)
 	}
 	return err
 }
@@ -155,6 +168,9 @@ func (p *parser) fault() (f Fault, err error) {
 	row, ok := effects[f.Effect]
 	if !ok {
 		return f, unknownEffect(f.Kind, f.Effect)
+	}
+	if f.Kind == API && slices.ContainsFunc(p.words, beginsSelector) {
+		return f, errors.New(selectorSyntax)
 	}
 	if f.Effect == Quotas && !f.SelectsService(QuotasService) {
 		return f, fmt.Errorf("only %s has quotas; use throttle for %s", QuotasService, f.On)
@@ -199,6 +215,9 @@ func (p *parser) whom(f *Fault) (err error) {
 	if f.IsOutage() {
 		target, err := parseOutageTarget(f.Kind, p.next())
 		f.On = Targets{target}
+		if err == nil && f.Kind == API {
+			f.Selector, err = p.requestSelector()
+		}
 		return err
 	}
 	switch f.Kind {

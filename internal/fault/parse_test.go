@@ -192,6 +192,7 @@ func FuzzParse(f *testing.F) {
 	for _, text := range []string{
 		"link leader followers delay 100ms 20ms", "links n1,az a clients loss 1e-3%", "clock n1 jump -1h", "disk edges of n2 flip 0x1p-2%",
 		"backend [::1]:80 cut 1.5KB", "dns *.example.com lost", "clock all rate 1_0", "process n1 memory 1E3GB",
+		`api shop/prod get /pets/{id}/* header "X-Test=a, b" status 503 first 2`,
 	} {
 		f.Add(text)
 	}

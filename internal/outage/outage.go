@@ -5,6 +5,7 @@
 package outage
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"math/rand/v2"
@@ -115,11 +116,16 @@ func (l List) OfFunction(arn string) List {
 // AllAPIs is the API of an outage that affects every API.
 const AllAPIs = "*"
 
-// OfAPI returns the outages of an API's stage. If stage is "", it returns those that affect all stages.
+// OfAPI returns the outages of all requests to an API's stage. If stage is "", it returns those that affect all stages.
 func (l List) OfAPI(id, stage string) List {
-	return l.Where(func(o *outagev1.Outage) bool {
-		return (o.GetApi() == id || o.GetApi() == AllAPIs) && (o.GetStage() == "" || o.GetStage() == stage)
-	})
+	return l.Where(func(o *outagev1.Outage) bool { return isOfStage(o, id, stage) })
+}
+
+// IsOfAPI reports whether an outage affects at least some of the requests to an API.
+func IsOfAPI(o *outagev1.Outage, id string) bool { return o.GetApi() == id || o.GetApi() == AllAPIs }
+
+func isOfStage(o *outagev1.Outage, api, stage string) bool {
+	return IsOfAPI(o, api) && cmp.Or(o.GetStage(), stage) == stage
 }
 
 // WithoutFirst returns the outages for a request that must not use up the first N of a user's client.

@@ -236,7 +236,7 @@ func (t *Tally) Remaining(outages List) List {
 
 // Report returns the hits of the outages that are in force.
 func (t *Tally) Report() *outagev1.Hits {
-	report := &outagev1.Hits{ByKey: map[string]int64{}}
+	report := &outagev1.Hits{ByKey: map[string]int64{}, KnowsSelectors: true}
 	if t != nil {
 		report.Since = t.started.UnixNano()
 		for _, o := range t.inForce() {

@@ -182,6 +182,10 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 				joinUnderLeader(ctx, t, c, "n5", current, c.Nodes[0])
 			}
 			check(fmt.Sprintf("change-%d-of-%s", i+1, p.ID))
+			if i == 0 && commit == latest && p != c.DNS {
+				// The fault stays during the rollback, in which no older edge may apply it to the other requests.
+				checkSelectorNeedsUpgrade(ctx, t, current, c.Nodes[0], p == c.Edges[1])
+			}
 			if i == 0 && p == c.Nodes[1] && !hasClusterID {
 				if id := clusterID(t, current, p); id != "" {
 					t.Errorf("the cluster has the ID %s while %s runs the older release", id, c.Nodes[2].ID)
@@ -199,6 +203,7 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 		calls.CheckUnbroken(t)
 	}
 	calls.CheckKept(t, c.Nodes[0].API)
+	run(t, ".", current, "fault", "clear", "--api", "http://"+c.Nodes[0].API)
 	if r, err := c.Command(ctx, "admin", "account", "create", "team-a"); err != nil || r.Exit != 0 {
 		t.Fatalf("%+v, %v", r, err)
 	}
@@ -210,6 +215,15 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 		commands = append(commands, "admin settings", "admin certificates", "console")
 	}
 	compareOutput(ctx, t, old, current, c.Nodes[0], commands)
+}
+
+// checkSelectorNeedsUpgrade adds a fault with a selector, which the cluster must refuse until its nodes and edges are upgraded.
+func checkSelectorNeedsUpgrade(ctx context.Context, t *testing.T, binary string, node *processes.Process, isUpgraded bool) {
+	t.Helper()
+	r, err := clusters.Run(ctx, binary, "fault", "add", "--api", "http://"+node.API, "--for", "1h", "api all header X-Test=a status 503")
+	if err != nil || (r.Exit == 0) != isUpgraded {
+		t.Errorf("a fault with a selector: got %+v and %v, want success = %t", r, err, isUpgraded)
+	}
 }
 
 // joinUnderLeader adds a node while the given node leads, and checks that the new node votes as soon as it is ready.

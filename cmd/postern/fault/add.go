@@ -27,12 +27,13 @@ type addCmd struct {
 // Help is shown by `postern fault add --help`.
 func (addCmd) Help() string {
 	return `The fault lasts until you press Ctrl-C, for the time of --for, or while the program after -- runs. The last line then
-counts the fault's hits. A second fault on a resource of the same name replaces the first, but different faults of a
-backend add up.
+counts the fault's hits. A second fault with the same target and selector replaces the first. The faults of a backend
+act together, unless they are identical.
 
 Examples:
-  postern fault add api orders status 503 first 2 -- pytest
-  postern fault add api orders/prod slow 2s 10% --for 1m
+  postern fault add api shop POST /orders status 503 first 2 --min-hits 2 -- pytest
+  postern fault add api shop/prod '/pets/{id}' slow 2s 10% --for 1m
+  postern fault add api all header X-Test=checkout status 429
   postern fault add zone us-west-2a down -- ./my-test.sh
   postern fault add calls apigateway quotas -- ./deploy.sh
   postern fault add snapshots edges late 10s 5s -- ./deploy.sh
@@ -44,7 +45,9 @@ Examples:
 Faults on requests share three effects: status CODE, slow TIME [JITTER], and down, which sends no response.
 A PERCENT or first N may follow each of them.
 
-  api NAME            NAME is an API, API/STAGE, or all
+  api NAME [METHOD] [/PATH] [header NAME=VALUE]
+                      NAME is an API, API/STAGE, or all. The other words are a selector, which limits the fault to
+                      some requests. In PATH, {name} matches one segment, and {name+} or a final * matches the rest.
   endpoint ID
   target ID           ID is the instance or the address of a load balancer's target
   function NAME
@@ -177,6 +180,9 @@ func (c *addCmd) Run(ctx context.Context, g *cli.Globals) error {
 	added := result.Fault
 	if result.Replaced != "" {
 		cli.Fprintf(g.Stderr, "note: this fault has replaced %q, because a target has one fault at a time\n", result.Replaced)
+		if wanted.Kind == fault.API && wanted.Selector.IsZero() {
+			cli.Fprintln(g.Stderr, "note: to let both act together, give one of them the path '/*'")
+		}
 	}
 	if wanted.Kind == fault.Backend && wanted.First > 0 {
 		noteSeparateCounts(g, wanted)

@@ -27,11 +27,16 @@ type hitSurvey struct {
 	reports []*outagev1.Hits
 	// outdated names the processes that have answered without hits, because they run release 1.5.0 or earlier.
 	outdated []string
+	// withoutSelectors names the processes that run release 1.7.0 or earlier.
+	withoutSelectors []string
 	// isIncomplete is true if a process has not answered.
 	isIncomplete bool
 }
 
 func (s *hitSurvey) add(process string, report *outagev1.Hits) {
+	if !report.GetKnowsSelectors() {
+		s.withoutSelectors = append(s.withoutSelectors, process)
+	}
 	if report == nil {
 		s.outdated = append(s.outdated, process)
 		return
@@ -157,10 +162,15 @@ func (a *server) checkProcessesApply(ctx context.Context, f fault.Fault) error {
 	edges := a.surveyEdges(ctx, a.cfg.Cluster.StaleView())
 	asking.Wait()
 	outdated := slices.Concat(edges.outdated, nodes.outdated)
+	release := "1.6.0"
+	if !f.Selector.IsZero() {
+		outdated = slices.Concat(edges.withoutSelectors, nodes.withoutSelectors)
+		release = "1.8.0"
+	}
 	if len(outdated) == 0 {
 		return nil
 	}
 	slices.Sort(outdated)
-	return apierr.FailedPrecondition(apierr.BadRequest("%s would ignore this fault, which needs release 1.6.0; finish the upgrade first",
-		strings.Join(slices.Compact(outdated), " and ")))
+	return apierr.FailedPrecondition(apierr.BadRequest("%s would ignore this fault, which needs release %s; finish the upgrade first",
+		strings.Join(slices.Compact(outdated), " and "), release))
 }

@@ -105,11 +105,10 @@ func (s impactSearch) addServices() {
 	}
 	for r := range s.view.All(statev1.Type_TYPE_REST_API) {
 		id := r.GetKey().GetId()
-		s.add(id, slices.Concat(s.outages.InRegion(r.GetKey().GetRegion()), s.outages.OfAPI(id, "")))
-		// The outage of one stage leaves the API partly working.
-		if stages := s.outages.Where(func(o *outagev1.Outage) bool { return o.GetApi() == id && o.GetStage() != "" }); len(stages) > 0 {
-			s.add(id, stages)
-		}
+		ofWhole := slices.Concat(s.outages.InRegion(r.GetKey().GetRegion()), s.outages.OfAPI(id, ""))
+		s.add(id, ofWhole)
+		// The outage of one stage, or of selected requests, leaves the API partly working.
+		s.add(id, append(s.outages.Where(func(o *outagev1.Outage) bool { return outage.IsOfAPI(o, id) }), ofWhole...))
 	}
 	for _, t := range []statev1.Type{statev1.Type_TYPE_VPC, statev1.Type_TYPE_VPC_LINK} {
 		for r := range s.view.All(t) {

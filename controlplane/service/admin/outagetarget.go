@@ -78,6 +78,7 @@ func resolveOutageTarget(scope lookup.Scope, f fault.Fault, o *outagev1.Outage) 
 func resolveAPI(scope lookup.Scope, f fault.Fault, o *outagev1.Outage) error {
 	if f.IsOfAllAPIs() {
 		o.Api = outage.AllAPIs
+		outage.SetSelector(o, f.Selector.Proto())
 		return nil
 	}
 	name := f.On[0]
@@ -91,8 +92,12 @@ func resolveAPI(scope lookup.Scope, f fault.Fault, o *outagev1.Outage) error {
 	if api == nil && lookup.IsNotFound(err) {
 		return apierr.NotFound("%s. The target all selects every API, including the {{url}} of an experiment", apierr.FromGRPC(err).Message)
 	}
+	if err != nil {
+		return err
+	}
 	o.Api = api.GetKey().GetId()
-	return err
+	outage.SetSelector(o, f.Selector.Proto())
+	return checkSelectsRoute(scope.View, api.GetKey(), f, o.GetSelector())
 }
 
 // labelKinds maps the outages of single resources to the kinds of their labels.

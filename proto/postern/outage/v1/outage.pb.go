@@ -40,6 +40,9 @@ type Outage struct {
 	// The ID of an API, or * for all APIs. If stage is set, the outage affects only that stage.
 	Api   string `protobuf:"bytes,7,opt,name=api,proto3" json:"api,omitempty"`
 	Stage string `protobuf:"bytes,8,opt,name=stage,proto3" json:"stage,omitempty"`
+	// If set, the outage of an API affects only some requests. The field stage is then "/", which is no stage's name, so
+	// that releases before 1.8.0 affect no request.
+	Selector *Selector `protobuf:"bytes,16,opt,name=selector,proto3" json:"selector,omitempty"`
 	// The share of the requests that are affected, above 0 and at most 1.
 	Share float64 `protobuf:"fixed64,10,opt,name=share,proto3" json:"share,omitempty"`
 	// If set, only this many requests are affected. The share is then 0, so that releases before 1.6.0 affect no request.
@@ -140,6 +143,13 @@ func (x *Outage) GetStage() string {
 	return ""
 }
 
+func (x *Outage) GetSelector() *Selector {
+	if x != nil {
+		return x.Selector
+	}
+	return nil
+}
+
 func (x *Outage) GetShare() float64 {
 	if x != nil {
 		return x.Share
@@ -182,6 +192,85 @@ func (x *Outage) GetStatus() uint32 {
 	return 0
 }
 
+// Selector selects the requests to an API that match all of its non-empty fields.
+type Selector struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Stage string                 `protobuf:"bytes,1,opt,name=stage,proto3" json:"stage,omitempty"`
+	// An HTTP method in upper case, or ANY.
+	Method string `protobuf:"bytes,2,opt,name=method,proto3" json:"method,omitempty"`
+	// A pattern for the path below the stage, such as /pets/{id} or /pets/*.
+	Path          string `protobuf:"bytes,3,opt,name=path,proto3" json:"path,omitempty"`
+	HeaderName    string `protobuf:"bytes,4,opt,name=header_name,json=headerName,proto3" json:"header_name,omitempty"`
+	HeaderValue   string `protobuf:"bytes,5,opt,name=header_value,json=headerValue,proto3" json:"header_value,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Selector) Reset() {
+	*x = Selector{}
+	mi := &file_postern_outage_v1_outage_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Selector) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Selector) ProtoMessage() {}
+
+func (x *Selector) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_outage_v1_outage_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Selector.ProtoReflect.Descriptor instead.
+func (*Selector) Descriptor() ([]byte, []int) {
+	return file_postern_outage_v1_outage_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Selector) GetStage() string {
+	if x != nil {
+		return x.Stage
+	}
+	return ""
+}
+
+func (x *Selector) GetMethod() string {
+	if x != nil {
+		return x.Method
+	}
+	return ""
+}
+
+func (x *Selector) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *Selector) GetHeaderName() string {
+	if x != nil {
+		return x.HeaderName
+	}
+	return ""
+}
+
+func (x *Selector) GetHeaderValue() string {
+	if x != nil {
+		return x.HeaderValue
+	}
+	return ""
+}
+
 // Outages (outages/current) lists the current outages. The resource exists only while there are any.
 type Outages struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -192,7 +281,7 @@ type Outages struct {
 
 func (x *Outages) Reset() {
 	*x = Outages{}
-	mi := &file_postern_outage_v1_outage_proto_msgTypes[1]
+	mi := &file_postern_outage_v1_outage_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -204,7 +293,7 @@ func (x *Outages) String() string {
 func (*Outages) ProtoMessage() {}
 
 func (x *Outages) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_outage_v1_outage_proto_msgTypes[1]
+	mi := &file_postern_outage_v1_outage_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -217,7 +306,7 @@ func (x *Outages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outages.ProtoReflect.Descriptor instead.
 func (*Outages) Descriptor() ([]byte, []int) {
-	return file_postern_outage_v1_outage_proto_rawDescGZIP(), []int{1}
+	return file_postern_outage_v1_outage_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Outages) GetOutages() []*Outage {
@@ -244,7 +333,7 @@ type StoredOutage struct {
 
 func (x *StoredOutage) Reset() {
 	*x = StoredOutage{}
-	mi := &file_postern_outage_v1_outage_proto_msgTypes[2]
+	mi := &file_postern_outage_v1_outage_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -256,7 +345,7 @@ func (x *StoredOutage) String() string {
 func (*StoredOutage) ProtoMessage() {}
 
 func (x *StoredOutage) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_outage_v1_outage_proto_msgTypes[2]
+	mi := &file_postern_outage_v1_outage_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -269,7 +358,7 @@ func (x *StoredOutage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredOutage.ProtoReflect.Descriptor instead.
 func (*StoredOutage) Descriptor() ([]byte, []int) {
-	return file_postern_outage_v1_outage_proto_rawDescGZIP(), []int{2}
+	return file_postern_outage_v1_outage_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *StoredOutage) GetOutage() *Outage {
@@ -313,14 +402,16 @@ type Hits struct {
 	// A key consists of an outage's began_at, a space and its text.
 	ByKey map[string]int64 `protobuf:"bytes,1,rep,name=by_key,json=byKey,proto3" json:"by_key,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// The wall time at which the process began to count, in Unix nanoseconds.
-	Since         int64 `protobuf:"varint,2,opt,name=since,proto3" json:"since,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Since int64 `protobuf:"varint,2,opt,name=since,proto3" json:"since,omitempty"`
+	// Whether the process applies outages that have a selector, as releases since 1.8.0 do.
+	KnowsSelectors bool `protobuf:"varint,3,opt,name=knows_selectors,json=knowsSelectors,proto3" json:"knows_selectors,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Hits) Reset() {
 	*x = Hits{}
-	mi := &file_postern_outage_v1_outage_proto_msgTypes[3]
+	mi := &file_postern_outage_v1_outage_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -332,7 +423,7 @@ func (x *Hits) String() string {
 func (*Hits) ProtoMessage() {}
 
 func (x *Hits) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_outage_v1_outage_proto_msgTypes[3]
+	mi := &file_postern_outage_v1_outage_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -345,7 +436,7 @@ func (x *Hits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hits.ProtoReflect.Descriptor instead.
 func (*Hits) Descriptor() ([]byte, []int) {
-	return file_postern_outage_v1_outage_proto_rawDescGZIP(), []int{3}
+	return file_postern_outage_v1_outage_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Hits) GetByKey() map[string]int64 {
@@ -362,11 +453,18 @@ func (x *Hits) GetSince() int64 {
 	return 0
 }
 
+func (x *Hits) GetKnowsSelectors() bool {
+	if x != nil {
+		return x.KnowsSelectors
+	}
+	return false
+}
+
 var File_postern_outage_v1_outage_proto protoreflect.FileDescriptor
 
 const file_postern_outage_v1_outage_proto_rawDesc = "" +
 	"\n" +
-	"\x1epostern/outage/v1/outage.proto\x12\x11postern.outage.v1\"\xe5\x02\n" +
+	"\x1epostern/outage/v1/outage.proto\x12\x11postern.outage.v1\"\x9e\x03\n" +
 	"\x06Outage\x12\x14\n" +
 	"\x05fault\x18\x01 \x01(\tR\x05fault\x12\x12\n" +
 	"\x04zone\x18\x02 \x01(\tR\x04zone\x12\x16\n" +
@@ -377,7 +475,8 @@ const file_postern_outage_v1_outage_proto_rawDesc = "" +
 	"\x04link\x18\x05 \x01(\tR\x04link\x12\x1a\n" +
 	"\bfunction\x18\x06 \x01(\tR\bfunction\x12\x10\n" +
 	"\x03api\x18\a \x01(\tR\x03api\x12\x14\n" +
-	"\x05stage\x18\b \x01(\tR\x05stage\x12\x14\n" +
+	"\x05stage\x18\b \x01(\tR\x05stage\x127\n" +
+	"\bselector\x18\x10 \x01(\v2\x1b.postern.outage.v1.SelectorR\bselector\x12\x14\n" +
 	"\x05share\x18\n" +
 	" \x01(\x01R\x05share\x12\x14\n" +
 	"\x05first\x18\x0e \x01(\x03R\x05first\x12\x19\n" +
@@ -385,7 +484,14 @@ const file_postern_outage_v1_outage_proto_rawDesc = "" +
 	"\vdelay_nanos\x18\v \x01(\x03R\n" +
 	"delayNanos\x12!\n" +
 	"\fjitter_nanos\x18\f \x01(\x03R\vjitterNanos\x12\x16\n" +
-	"\x06status\x18\r \x01(\rR\x06status\">\n" +
+	"\x06status\x18\r \x01(\rR\x06status\"\x90\x01\n" +
+	"\bSelector\x12\x14\n" +
+	"\x05stage\x18\x01 \x01(\tR\x05stage\x12\x16\n" +
+	"\x06method\x18\x02 \x01(\tR\x06method\x12\x12\n" +
+	"\x04path\x18\x03 \x01(\tR\x04path\x12\x1f\n" +
+	"\vheader_name\x18\x04 \x01(\tR\n" +
+	"headerName\x12!\n" +
+	"\fheader_value\x18\x05 \x01(\tR\vheaderValue\">\n" +
 	"\aOutages\x123\n" +
 	"\aoutages\x18\x01 \x03(\v2\x19.postern.outage.v1.OutageR\aoutages\"\xbd\x01\n" +
 	"\fStoredOutage\x121\n" +
@@ -393,10 +499,11 @@ const file_postern_outage_v1_outage_proto_rawDesc = "" +
 	"\aends_at\x18\x02 \x01(\x03R\x06endsAt\x12\x19\n" +
 	"\bbegan_at\x18\x03 \x01(\x03R\abeganAt\x12\"\n" +
 	"\rhas_lost_edge\x18\x04 \x01(\bR\vhasLostEdge\x12\"\n" +
-	"\rhas_lost_node\x18\x05 \x01(\bR\vhasLostNode\"\x91\x01\n" +
+	"\rhas_lost_node\x18\x05 \x01(\bR\vhasLostNode\"\xba\x01\n" +
 	"\x04Hits\x129\n" +
 	"\x06by_key\x18\x01 \x03(\v2\".postern.outage.v1.Hits.ByKeyEntryR\x05byKey\x12\x14\n" +
-	"\x05since\x18\x02 \x01(\x03R\x05since\x1a8\n" +
+	"\x05since\x18\x02 \x01(\x03R\x05since\x12'\n" +
+	"\x0fknows_selectors\x18\x03 \x01(\bR\x0eknowsSelectors\x1a8\n" +
 	"\n" +
 	"ByKeyEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -414,23 +521,25 @@ func file_postern_outage_v1_outage_proto_rawDescGZIP() []byte {
 	return file_postern_outage_v1_outage_proto_rawDescData
 }
 
-var file_postern_outage_v1_outage_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_postern_outage_v1_outage_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_postern_outage_v1_outage_proto_goTypes = []any{
 	(*Outage)(nil),       // 0: postern.outage.v1.Outage
-	(*Outages)(nil),      // 1: postern.outage.v1.Outages
-	(*StoredOutage)(nil), // 2: postern.outage.v1.StoredOutage
-	(*Hits)(nil),         // 3: postern.outage.v1.Hits
-	nil,                  // 4: postern.outage.v1.Hits.ByKeyEntry
+	(*Selector)(nil),     // 1: postern.outage.v1.Selector
+	(*Outages)(nil),      // 2: postern.outage.v1.Outages
+	(*StoredOutage)(nil), // 3: postern.outage.v1.StoredOutage
+	(*Hits)(nil),         // 4: postern.outage.v1.Hits
+	nil,                  // 5: postern.outage.v1.Hits.ByKeyEntry
 }
 var file_postern_outage_v1_outage_proto_depIdxs = []int32{
-	0, // 0: postern.outage.v1.Outages.outages:type_name -> postern.outage.v1.Outage
-	0, // 1: postern.outage.v1.StoredOutage.outage:type_name -> postern.outage.v1.Outage
-	4, // 2: postern.outage.v1.Hits.by_key:type_name -> postern.outage.v1.Hits.ByKeyEntry
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	1, // 0: postern.outage.v1.Outage.selector:type_name -> postern.outage.v1.Selector
+	0, // 1: postern.outage.v1.Outages.outages:type_name -> postern.outage.v1.Outage
+	0, // 2: postern.outage.v1.StoredOutage.outage:type_name -> postern.outage.v1.Outage
+	5, // 3: postern.outage.v1.Hits.by_key:type_name -> postern.outage.v1.Hits.ByKeyEntry
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_postern_outage_v1_outage_proto_init() }
@@ -444,7 +553,7 @@ func file_postern_outage_v1_outage_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_outage_v1_outage_proto_rawDesc), len(file_postern_outage_v1_outage_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
