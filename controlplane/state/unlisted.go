@@ -56,7 +56,7 @@ func (v *View) UnlistedBound(statedMs int64) int64 {
 //
 // It also deletes the staleness bounds of the processes that have a data directory. Such a process may have registered
 // a longer bound after the backup, and can serve its cache again after any stop. It registers its bound anew when it
-// reaches the restored cluster.
+// reaches the restored cluster. Held faults are deleted too, because their holders belong to the earlier cluster.
 func (v *View) WithUnknownLeases(statedMs int64) (*View, error) {
 	places := UnlistedPlaces(v.UnlistedBound(statedMs))
 	for r := range v.All(statev1.Type_TYPE_PLACE) {
@@ -66,7 +66,7 @@ func (v *View) WithUnknownLeases(statedMs int64) (*View, error) {
 			places = append(places, unbounded)
 		}
 	}
-	txn := &statev1.Txn{}
+	txn := &statev1.Txn{Deletes: v.heldFaults()}
 	for _, p := range places {
 		txn.Puts = append(txn.Puts, NewRecord(Key{Type: statev1.Type_TYPE_PLACE, ID: p.GetId()}, p))
 	}

@@ -177,7 +177,7 @@ func (f *Faults) begin(ctx context.Context, resolved fault.Fault, w supervision.
 	case resolved.Recorded():
 		f.recording.Lock()
 		defer f.recording.Unlock()
-		out.Replaced, err = f.storeInCluster(ctx, l)
+		out.Replaced, err = f.storeInCluster(ctx, l, !w.UntilCleared)
 	}
 	if err != nil && l.undo == nil {
 		return nil, out, err

@@ -20,7 +20,8 @@ import (
 // lease merely decides when to remove its record, and ends if anything else removes or replaces that record.
 //
 // The records have no expiry, because that of a DNS fault would be measured on the simulated DNS clock, which users advance
-// while the fault is active. If the supervisor is killed, `postern fault clear` removes them.
+// while the fault is active, and that of an outage on a clock that another fault can change. The records of leases that expire
+// are marked as held instead, so that the next supervisor or a restore removes them.
 
 const (
 	// recordTimeout limits how long the cluster may take to store a record, or to remove it.
@@ -31,10 +32,12 @@ const (
 
 // storeInCluster stores the fault of a new lease, and returns the text of the fault that it has replaced. It sets l.undo unless
 // the cluster has refused the fault. Faults.recording is held.
-func (f *Faults) storeInCluster(ctx context.Context, l *lease) (replaced string, err error) {
+func (f *Faults) storeInCluster(ctx context.Context, l *lease, expires bool) (replaced string, err error) {
+	request := fault.Record(l.fault)
+	request.IsHeld = expires
 	var response *adminv1.SetDnsFaultResponse
 	err = f.callAdmin(ctx, func(ctx context.Context, client adminv1.AdminClient) (err error) {
-		response, err = client.SetDnsFault(ctx, fault.Record(l.fault))
+		response, err = client.SetDnsFault(ctx, request)
 		return err
 	})
 	if !channel.Permanent(err) {
@@ -154,6 +157,17 @@ func (f *Faults) removeFromCluster(l *lease) error {
 		}
 		return err
 	})
+}
+
+// clearAbandoned removes the records that an earlier supervisor has left, because it was killed or the cluster had no leader.
+func (f *Faults) clearAbandoned(ctx context.Context) {
+	err := f.callAdmin(ctx, func(ctx context.Context, client adminv1.AdminClient) error {
+		_, err := client.ClearDnsFaults(ctx, &adminv1.ClearDnsFaultsRequest{Held: true})
+		return err
+	})
+	if err != nil {
+		f.cfg.Logger.Warn("faults of the previous run not cleared; run postern fault clear", "error", err)
+	}
 }
 
 func (f *Faults) callAdmin(ctx context.Context, change func(context.Context, adminv1.AdminClient) error) error {

@@ -363,6 +363,7 @@ func (s *Supervisor) startCluster(ctx context.Context, report func(Progress)) er
 	if err != nil {
 		return err
 	}
+	s.faults.clearAbandoned(ctx)
 	s.mu.Lock()
 	s.announced = s.state.Addresses
 	s.mu.Unlock()

@@ -39,6 +39,7 @@ func (a *server) SetDnsFault(ctx context.Context, req *adminv1.SetDnsFaultReques
 		Kind: req.GetKind(), Name: lookup.CanonicalName(req.GetName()), Zone: lookup.CanonicalName(req.GetZone()), Place: req.GetPlace(),
 		Lag: int64(time.Duration(req.GetLagMs()) * time.Millisecond),
 	}
+	f.IsHeld = req.GetIsHeld()
 	if err := propagation.CheckFault(f); err != nil {
 		return nil, apierr.BadRequest("Invalid fault: %v", err)
 	}
@@ -106,7 +107,7 @@ func (a *server) ListDnsFaults(ctx context.Context, req *adminv1.ListDnsFaultsRe
 // ClearDnsFaults ends DNS faults and outages. If one of the IDs is not an active fault, it returns an error
 // and clears nothing, so that a typo is not reported as success.
 func (a *server) ClearDnsFaults(ctx context.Context, req *adminv1.ClearDnsFaultsRequest) (*adminv1.ClearDnsFaultsResponse, error) {
-	if req.GetAll() == (len(req.GetIds()) > 0) {
+	if selectsMany := req.GetAll() || req.GetHeld(); selectsMany == (len(req.GetIds()) > 0) {
 		return nil, apierr.BadRequest("specify either fault ids or all")
 	}
 	var cleared []*adminv1.DnsFault
@@ -117,11 +118,14 @@ func (a *server) ClearDnsFaults(ctx context.Context, req *adminv1.ClearDnsFaults
 		for _, id := range req.GetIds() {
 			wanted[id] = true
 		}
+		isSelected := func(r *statev1.Record) bool {
+			return req.GetAll() || wanted[r.GetKey().GetId()] || req.GetHeld() && state.IsHeldFault(r)
+		}
 		txn := &statev1.Txn{}
 		for r := range v.All(statev1.Type_TYPE_DNS_FAULT) {
 			f := r.GetDnsFault()
 			over := !propagation.IsFaultActive(f, now)
-			if !over && !req.GetAll() && !wanted[f.GetId()] {
+			if !over && !isSelected(r) {
 				continue
 			}
 			forget(txn, r)
@@ -131,9 +135,9 @@ func (a *server) ClearDnsFaults(ctx context.Context, req *adminv1.ClearDnsFaults
 			}
 		}
 		for r := range v.All(statev1.Type_TYPE_OUTAGE) {
-			if id := r.GetKey().GetId(); req.GetAll() || wanted[id] {
+			if isSelected(r) {
 				forget(txn, r)
-				delete(wanted, id)
+				delete(wanted, r.GetKey().GetId())
 				cleared = append(cleared, describeOutage(r, a.cfg.Now()))
 			}
 		}

@@ -39,7 +39,7 @@ func (a *server) setOutage(ctx context.Context, req *adminv1.SetDnsFaultRequest)
 	key := state.Key{Type: statev1.Type_TYPE_OUTAGE, ID: f.OutageID()}
 	var record, earlier *statev1.Record
 	index, err := a.commit(ctx, func(v *state.View) (*statev1.Txn, error) {
-		stored := &outagev1.StoredOutage{Outage: f.Outage(), BeganAt: a.cfg.Now().UnixNano()}
+		stored := &outagev1.StoredOutage{Outage: f.Outage(), BeganAt: a.cfg.Now().UnixNano(), IsHeld: req.GetIsHeld()}
 		stored.Outage.BeganAt = stored.GetBeganAt()
 		if err := resolveOutageTarget(a.scope(v, service.CallerOf(ctx)), f, stored.GetOutage()); err != nil {
 			return nil, err

@@ -3082,7 +3082,8 @@ type SetDnsFaultRequest struct {
 	DurationMs int64 `protobuf:"varint,6,opt,name=duration_ms,json=durationMs,proto3" json:"duration_ms,omitempty"`
 	// An outage in the syntax of `postern fault add`, instead of a fault of DNS. Its duration is on the wall clock.
 	Outage string `protobuf:"bytes,7,opt,name=outage,proto3" json:"outage,omitempty"`
-	// Whether a running command will end this backend fault. Adding the very same fault again then leaves it in force.
+	// Whether a running command or supervisor will end this fault. A restore omits such a fault. If it is a backend fault,
+	// adding the very same fault again leaves it in force.
 	IsHeld        bool `protobuf:"varint,8,opt,name=is_held,json=isHeld,proto3" json:"is_held,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3459,9 +3460,12 @@ func (x *Impact) GetFaults() []string {
 }
 
 type ClearDnsFaultsRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Ids           []string               `protobuf:"bytes,1,rep,name=ids,proto3" json:"ids,omitempty"`
-	All           bool                   `protobuf:"varint,2,opt,name=all,proto3" json:"all,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Exactly one of the fields is set.
+	Ids []string `protobuf:"bytes,1,rep,name=ids,proto3" json:"ids,omitempty"`
+	All bool     `protobuf:"varint,2,opt,name=all,proto3" json:"all,omitempty"`
+	// Selects the stored faults that were added with is_held.
+	Held          bool `protobuf:"varint,3,opt,name=held,proto3" json:"held,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3506,6 +3510,13 @@ func (x *ClearDnsFaultsRequest) GetIds() []string {
 func (x *ClearDnsFaultsRequest) GetAll() bool {
 	if x != nil {
 		return x.All
+	}
+	return false
+}
+
+func (x *ClearDnsFaultsRequest) GetHeld() bool {
+	if x != nil {
+		return x.Held
 	}
 	return false
 }
@@ -9153,10 +9164,11 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x06Impact\x12\x1a\n" +
 	"\bresource\x18\x01 \x01(\tR\bresource\x12\x12\n" +
 	"\x04down\x18\x02 \x01(\bR\x04down\x12\x16\n" +
-	"\x06faults\x18\x03 \x03(\tR\x06faults\";\n" +
+	"\x06faults\x18\x03 \x03(\tR\x06faults\"O\n" +
 	"\x15ClearDnsFaultsRequest\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\tR\x03ids\x12\x10\n" +
-	"\x03all\x18\x02 \x01(\bR\x03all\"d\n" +
+	"\x03all\x18\x02 \x01(\bR\x03all\x12\x12\n" +
+	"\x04held\x18\x03 \x01(\bR\x04held\"d\n" +
 	"\x16ClearDnsFaultsResponse\x124\n" +
 	"\acleared\x18\x01 \x03(\v2\x1a.postern.admin.v1.DnsFaultR\acleared\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\"\xed\x01\n" +

@@ -325,8 +325,10 @@ type StoredOutage struct {
 	// The wall time at which the outage was added, in Unix nanoseconds. Earlier releases have stored 0.
 	BeganAt int64 `protobuf:"varint,3,opt,name=began_at,json=beganAt,proto3" json:"began_at,omitempty"`
 	// Whether an edge or a node has been removed since the outage began, and has taken its count of hits with it.
-	HasLostEdge   bool `protobuf:"varint,4,opt,name=has_lost_edge,json=hasLostEdge,proto3" json:"has_lost_edge,omitempty"`
-	HasLostNode   bool `protobuf:"varint,5,opt,name=has_lost_node,json=hasLostNode,proto3" json:"has_lost_node,omitempty"`
+	HasLostEdge bool `protobuf:"varint,4,opt,name=has_lost_edge,json=hasLostEdge,proto3" json:"has_lost_edge,omitempty"`
+	HasLostNode bool `protobuf:"varint,5,opt,name=has_lost_node,json=hasLostNode,proto3" json:"has_lost_node,omitempty"`
+	// Whether only a running command or supervisor knows when the outage ends.
+	IsHeld        bool `protobuf:"varint,6,opt,name=is_held,json=isHeld,proto3" json:"is_held,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -392,6 +394,13 @@ func (x *StoredOutage) GetHasLostEdge() bool {
 func (x *StoredOutage) GetHasLostNode() bool {
 	if x != nil {
 		return x.HasLostNode
+	}
+	return false
+}
+
+func (x *StoredOutage) GetIsHeld() bool {
+	if x != nil {
+		return x.IsHeld
 	}
 	return false
 }
@@ -493,13 +502,14 @@ const file_postern_outage_v1_outage_proto_rawDesc = "" +
 	"headerName\x12!\n" +
 	"\fheader_value\x18\x05 \x01(\tR\vheaderValue\">\n" +
 	"\aOutages\x123\n" +
-	"\aoutages\x18\x01 \x03(\v2\x19.postern.outage.v1.OutageR\aoutages\"\xbd\x01\n" +
+	"\aoutages\x18\x01 \x03(\v2\x19.postern.outage.v1.OutageR\aoutages\"\xd6\x01\n" +
 	"\fStoredOutage\x121\n" +
 	"\x06outage\x18\x01 \x01(\v2\x19.postern.outage.v1.OutageR\x06outage\x12\x17\n" +
 	"\aends_at\x18\x02 \x01(\x03R\x06endsAt\x12\x19\n" +
 	"\bbegan_at\x18\x03 \x01(\x03R\abeganAt\x12\"\n" +
 	"\rhas_lost_edge\x18\x04 \x01(\bR\vhasLostEdge\x12\"\n" +
-	"\rhas_lost_node\x18\x05 \x01(\bR\vhasLostNode\"\xba\x01\n" +
+	"\rhas_lost_node\x18\x05 \x01(\bR\vhasLostNode\x12\x17\n" +
+	"\ais_held\x18\x06 \x01(\bR\x06isHeld\"\xba\x01\n" +
 	"\x04Hits\x129\n" +
 	"\x06by_key\x18\x01 \x03(\v2\".postern.outage.v1.Hits.ByKeyEntryR\x05byKey\x12\x14\n" +
 	"\x05since\x18\x02 \x01(\x03R\x05since\x12'\n" +
