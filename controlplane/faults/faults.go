@@ -58,6 +58,8 @@ type Added struct {
 	CountsSeparately bool `json:"counts_separately,omitempty"`
 	// Silent maps each process that has not confirmed the fault to the reason.
 	Silent map[string]string `json:"silent,omitempty"`
+	// Record is the fault as a node has stored it. It is nil if a supervisor holds the fault.
+	Record *adminv1.DnsFault `json:"-"`
 }
 
 // Cleared is the result of Clear.
@@ -97,6 +99,7 @@ func (c Cluster) Add(ctx context.Context, wanted fault.Fault, lasts time.Duratio
 		Fault:            Active{ID: stored.GetId(), Fault: fault.Words(stored), LeftMS: lasts.Milliseconds(), SetAt: stored.GetSetAtUnixNano()},
 		Replaced:         fault.ReplacedText(response),
 		CountsSeparately: response.GetCountsSeparately(),
+		Record:           stored,
 	}, nil
 }
 

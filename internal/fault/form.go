@@ -2,6 +2,7 @@ package fault
 
 import (
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -14,7 +15,7 @@ type form struct {
 	isMild   func(Fault) bool
 	traits   Trait
 	// noHits explains why the fault may have hit nothing.
-	noHits string
+	noHits miss
 }
 
 // Trait is a property of an effect, whatever its targets and arguments are.
@@ -63,15 +64,15 @@ var forms = map[Kind]map[Effect]form{
 		Flip:      {[]argument{perhaps}, noHop, itsTargets, never, Persists, noFile},
 	},
 	Process: {
-		Kill:   {nil, noHop, itsTargets, never, Simulated | Stops, "the process was not running"},
-		Pause:  {nil, noHop, itsTargets, never, Simulated | Stops, "the process was not running"},
-		Loop:   {[]argument{howLong}, noHop, itsTargets, never, 0, "it was cleared before its first interval had passed"},
-		Memory: {[]argument{size}, noHop, itsTargets, never, 0, "the process stayed below the limit"},
+		Kill:   {nil, noHop, itsTargets, never, Simulated | Stops, miss{cause: "the process was not running"}},
+		Pause:  {nil, noHop, itsTargets, never, Simulated | Stops, miss{cause: "the process was not running"}},
+		Loop:   {[]argument{howLong}, noHop, itsTargets, never, 0, miss{cause: "it was cleared before its first interval had passed"}},
+		Memory: {[]argument{size}, noHop, itsTargets, never, 0, miss{cause: "the process stayed below the limit"}},
 	},
 	// Signatures, tokens and cached responses expire by the clock of the edge.
 	Clock: {
-		Jump: {[]argument{howFar}, MayFail, itsTargets, ifSmallSkew, Simulated, "the process was not running"},
-		Rate: {[]argument{factor}, MayFail, itsTargets, ifSmallSkew, Simulated, "the clock kept its normal speed"},
+		Jump: {[]argument{howFar}, MayFail, itsTargets, ifSmallSkew, Simulated, miss{cause: "the process was not running"}},
+		Rate: {[]argument{factor}, MayFail, itsTargets, ifSmallSkew, Simulated, miss{cause: "the clock kept its normal speed"}},
 	},
 	Snapshots: {
 		Corrupt:      badSnapshots,
@@ -144,22 +145,30 @@ func serverOutages(traits Trait) map[Effect]form {
 	}
 }
 
-const (
-	noTraffic      = "it affected no traffic; check that the two ends talk to each other while it lasts"
-	noPacket       = "it affected no UDP packet, and TCP hides this effect"
-	noReset        = "it reset no TCP connection; raise the percentage, and check that the two ends talk to each other while it lasts"
-	noFile         = "it affected no file operation; processes write when the configuration changes, and read mostly when they start"
-	noSnapshot     = "its target received no snapshot; only edges and DNS servers do, when the configuration changes"
-	noHandshake    = "only new connections between processes use the certificate; restart the process while the fault lasts"
-	noCall         = "no edge called this address; check the address in the API's integration, and call the API while the fault lasts"
-	noLongResponse = "no edge received a longer response from this address; check the size, and the address in the API's integration"
-	noQuery        = "no query for such a name reached the name servers; check the spelling, and whether a cache answered instead"
-	noChange       = "no change of such a name was committed while it lasted; check the spelling, and make the change after this step"
-	noRequest      = "no request of yours went through it; check that your client uses it while the fault lasts"
-	noAWSCall      = "no client made such a call; name your program after --, and check that it calls this cluster"
-	noExcess       = "no program of yours called API Gateway while it lasted; name that program after --"
-	noInterface    = "no endpoint got a network interface there while it lasted; " +
-		"check the region or zone, and create the endpoint after this step"
+// miss explains why a fault has no hits, and what to do about that.
+type miss struct{ cause, advice string }
+
+var (
+	noTraffic   = miss{"it affected no traffic", "check that the two ends talk to each other while it lasts"}
+	noPacket    = miss{cause: "it affected no UDP packet, and TCP hides this effect"}
+	noReset     = miss{"it reset no TCP connection", "raise the percentage, and check that the two ends talk to each other while it lasts"}
+	noFile      = miss{"it affected no file operation", "processes write when the configuration changes, and read mostly when they start"}
+	noSnapshot  = miss{"its target received no snapshot", "only edges and DNS servers do, when the configuration changes"}
+	noHandshake = miss{"only new connections between processes use the certificate", "restart the process while the fault lasts"}
+	noCall      = miss{"no edge called this address", "check the address in the API's integration, and call the API while the fault lasts"}
+	noQuery     = miss{"no query for such a name reached the name servers", "check the spelling, and whether a cache answered instead"}
+	noChange    = miss{"no change of such a name was committed while it lasted", "check the spelling, and make the change after this step"}
+	noRequest   = miss{"no request of yours went through it", "check that your client uses it while the fault lasts"}
+	noMatch     = miss{"no request matched its selector", "check the method, the path and the header of your client's requests"}
+	noAWSCall   = miss{"no client made such a call", "name your program after --, and check that it calls this cluster"}
+	noExcess    = miss{"no program of yours called API Gateway while it lasted", "name that program after --"}
+
+	noLongResponse = miss{
+		"no edge received a longer response from this address", "check the size, and the address in the API's integration",
+	}
+	noInterface = miss{
+		"no endpoint got a network interface there while it lasted", "check the region or zone, and create the endpoint after this step",
+	}
 )
 
 func never(Fault) bool     { return false }
@@ -213,17 +222,37 @@ func (f Fault) IsOfLookups() bool {
 // faults need time, because the cluster must notice them and react.
 func (f Fault) ActsOnRequests() bool { return f.IsOnClientLink() || f.Kind == Backend || f.Recorded() }
 
-// WhyNoHits explains what the fault would have needed in order to hit something.
-func (f Fault) WhyNoHits() string {
-	if f.IsTotalOutage() {
-		return "no request or connection of the experiment depended on it; postern vpc why shows the resources on a request's path"
-	}
-	if f.IsPartial() && f.ActsOnRequests() && f.First == 0 && f.form().harm != Harmless {
-		return "it affects only a share, and may have missed all your requests by chance; " +
-			"to get hits, lengthen it, as with `chaos run --for`, send more requests, or raise the percentage. Otherwise, " + f.form().noHits
-	}
-	if f.First > 0 && f.IsOutage() && f.Kind != Calls {
-		return noRequest + "; first N spares the built-in load and health checks"
+// miss returns why the fault has no hits, unless chance is the reason.
+func (f Fault) miss() miss {
+	if !f.Selector.IsZero() {
+		return noMatch
 	}
 	return f.form().noHits
+}
+
+func (f Fault) canMissByChance() bool {
+	return f.IsPartial() && f.ActsOnRequests() && f.First == 0 && f.form().harm != Harmless
+}
+
+// CauseOfNoHits returns a clause that says why the fault has no hits.
+func (f Fault) CauseOfNoHits() string {
+	if f.canMissByChance() {
+		return "any requests that reached it fell outside its " + writePercent(f)
+	}
+	return f.miss().cause
+}
+
+// WhyNoHits explains what the fault of an experiment would have needed in order to hit something.
+func (f Fault) WhyNoHits() string {
+	usual := strings.TrimSuffix(f.miss().cause+"; "+f.miss().advice, "; ")
+	switch {
+	case f.IsTotalOutage():
+		return "no request or connection of the experiment depended on it; postern vpc why shows the resources on a request's path"
+	case f.canMissByChance():
+		return "it affects only a share, and may have missed all your requests by chance; " +
+			"to get hits, lengthen it, as with `chaos run --for`, send more requests, or raise the percentage. Otherwise, " + usual
+	case f.First > 0 && f.IsOutage() && f.Kind != Calls:
+		return usual + "; first N spares the built-in load and health checks"
+	}
+	return usual
 }

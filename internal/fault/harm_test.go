@@ -36,7 +36,7 @@ func TestEveryFaultIsAccountedFor(t *testing.T) {
 			if (row.harm == noHop) != slices.Contains(accountedOtherwise[kind], effect) {
 				t.Errorf("%s %s must either have a harm, so that `postern vpc why` shows it, or be in accountedOtherwise", kind, effect)
 			}
-			if row.disturbs == nil || row.isMild == nil || row.noHits == "" || examples[kind] == "" {
+			if row.disturbs == nil || row.isMild == nil || row.noHits == (miss{}) || examples[kind] == "" {
 				t.Fatalf("%s %s is incomplete: it needs disturbs, isMild, noHits and an example of its target", kind, effect)
 			}
 			if kind == Link && row.harm != Harmless && row.traits&(BlocksDials|Slows) == 0 {

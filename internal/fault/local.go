@@ -107,15 +107,30 @@ func (l *Local) updateEdges() {
 
 // describe returns a fault as the Admin service lists it. The caller holds l.mu.
 func (l *Local) describe(f localFault) *adminv1.DnsFault {
-	var hits int64
-	for _, edge := range l.edges {
-		hits += edge.Hits()[f.ID]
-	}
-	described := &adminv1.DnsFault{Id: f.ID, Outage: f.Fault.String(), Hits: &hits}
+	described := &adminv1.DnsFault{Id: f.ID, Outage: f.Fault.String(), Hits: l.sumHits(f.ID)}
 	if !f.ends.IsZero() {
 		described.OutageLeftMs = max(time.Until(f.ends).Milliseconds(), 1)
 	}
 	return described
+}
+
+// BackendHits returns the hits of the backend fault with an ID, which may have recently ended.
+func (l *Local) BackendHits(id string) *int64 {
+	if l == nil {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.sumHits(id)
+}
+
+// sumHits adds up the hits of a backend fault at all edges. The caller holds l.mu.
+func (l *Local) sumHits(id string) *int64 {
+	var hits int64
+	for _, edge := range l.edges {
+		hits += edge.Hits()[id]
+	}
+	return &hits
 }
 
 // BeginRecorded starts to count the hits of a DNS or endpoint fault afresh.
@@ -146,7 +161,7 @@ func (l *Local) RecordedHits(f Fault) *int64 {
 	}
 	counted, _ := l.recorded.List()
 	for _, known := range counted {
-		if f.SharesRecordWith(known.Fault) {
+		if f.SharesRecordWith(known.Fault) && !f.Replaces(known.Fault) {
 			return new(l.recorded.Hits()[known.ID])
 		}
 	}

@@ -102,7 +102,17 @@ type Tally struct {
 
 	mu     sync.Mutex
 	counts map[string]*Count
+	// ended holds the counts of the outages that have ended most recently, the newest last.
+	ended []endedCount
 }
+
+type endedCount struct {
+	key string
+	*Count
+}
+
+// maxEnded is the number of ended outages whose hits a Tally reports.
+const maxEnded = 256
 
 // NewTally returns a Tally of the outages that inForce returns, which must be at least as recent as those of any request.
 // The tallies of one data directory number the first requests to a resource together, which needs neither a leader nor a
@@ -138,8 +148,11 @@ func (t *Tally) IsShared() bool { return t != nil && t.dir != "" }
 // Key identifies an outage in a report of hits. An outage that is added again starts afresh.
 func Key(o *outagev1.Outage) string { return fmt.Sprint(o.GetBeganAt(), " ", o.GetFault()) }
 
-// Update begins the counts of new outages, and deletes the counts and the files of those that have ended.
+// Update begins the counts of new outages, and deletes the files of the outages that have ended.
 func (t *Tally) Update() {
+	if t == nil {
+		return
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.update()
@@ -155,11 +168,16 @@ func (t *Tally) update() {
 		current[key] = t.counts[key]
 	}
 	for key, c := range t.counts {
-		if current[key] == nil && c.file != "" {
+		if current[key] != nil {
+			continue
+		}
+		t.ended = append(t.ended, endedCount{key, c})
+		if c.file != "" {
 			// The other processes try to remove the file too.
 			_ = os.Remove(c.file)
 		}
 	}
+	t.ended = t.ended[max(0, len(t.ended)-maxEnded):]
 	t.counts = current
 }
 
@@ -234,14 +252,21 @@ func (t *Tally) Remaining(outages List) List {
 	})
 }
 
-// Report returns the hits of the outages that are in force.
+// Report returns the hits of the outages that are in force or have recently ended.
 func (t *Tally) Report() *outagev1.Hits {
 	report := &outagev1.Hits{ByKey: map[string]int64{}, KnowsSelectors: true}
-	if t != nil {
-		report.Since = t.started.UnixNano()
-		for _, o := range t.inForce() {
-			report.ByKey[Key(o)] = t.countOf(o).Hits()
-		}
+	if t == nil {
+		return report
+	}
+	report.Since = t.started.UnixNano()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.update()
+	for _, c := range t.ended {
+		report.ByKey[c.key] = c.Hits()
+	}
+	for key, c := range t.counts {
+		report.ByKey[key] = c.Hits()
 	}
 	return report
 }

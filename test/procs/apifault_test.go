@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -90,7 +91,7 @@ func TestAPIFaultWithAuthentication(t *testing.T) {
 		expect(second, 0, "status "+want, "vpc", "exec", vpc, "--", "curl", "-sS", "--max-time", "20", "-w", "status %{http_code}", url)
 	}
 
-	const fault = "api team-b status 503 first 2"
+	const fault = "api team-b GET / status 503 first 2"
 	adding := []string{"fault", "add", "--for", "10m", fault}
 	expect(tester, 1, "not authorized to perform: postern:SetDnsFault", adding...)
 	expect(second, 1, "postern:SetDnsFault affects all accounts", adding...)
@@ -115,7 +116,7 @@ func TestAPIFaultWithAuthentication(t *testing.T) {
 	expect(tester, 0, fault, "fault", "clear")
 }
 
-// A command whose fault is replaced says so, and leaves the other fault alone.
+// A command whose fault is replaced before any hit fails, and leaves the other fault alone.
 func TestReplacedFaultOfAProgram(t *testing.T) {
 	var dev setup.Addresses
 	clusters.Serve(t, exec.Command(binary, "dev", "--ports", "auto", "--nodes", "1"), &dev)
@@ -124,7 +125,7 @@ func TestReplacedFaultOfAProgram(t *testing.T) {
 		const first, second = "api all status 503", "api all slow 10ms"
 		r, err := clusters.Run(within(t, patience), binary, "fault", "add", flag, first, "--", binary, "fault", "add", flag, "--for=10m", second)
 		for _, want := range []string{`has replaced "` + first, first + `: it was replaced by "` + second} {
-			if err != nil || r.Exit != 0 || !strings.Contains(r.Stderr, want) {
+			if err != nil || r.Exit != 1 || !strings.Contains(r.Stderr, want) {
 				t.Errorf("got %+v and %v, want %q", r, err, want)
 			}
 		}
@@ -132,4 +133,63 @@ func TestReplacedFaultOfAProgram(t *testing.T) {
 		mustAll(t, err)
 		expectOnlyFault(t, r.Stdout, listedFault{Fault: second})
 	}
+}
+
+// The hits of a fault still count after the program has reset the cluster, as a test suite does when it ends.
+func TestHitsBeforeAReset(t *testing.T) {
+	optional.Tool(t, "curl")
+	var dev setup.Addresses
+	clusters.Serve(t, exec.Command(binary, "dev", "--ports", "auto", "--nodes", "1"), &dev)
+	for _, api := range []string{dev.API, up(t, t.TempDir(), "--nodes", "1", "--edges", "1").addresses.API} {
+		call := "curl -sS http://" + api + "/restapis; "
+		reset := "curl -fsS -X POST http://" + api + "/_postern/reset; "
+		for _, c := range []struct {
+			script, minHits string
+			exit            int
+		}{
+			{reset + call, "0", 1},
+			{call + reset, "1", 0},
+			{call + reset + call, "2", 1},
+			{call + "exit 7", "2", 7},
+		} {
+			r, err := clusters.Run(within(t, patience), binary, "fault", "add", "--api=http://"+api, "calls apigateway status 503",
+				"--min-hits", c.minHits, "--", "sh", "-c", c.script)
+			if err != nil || r.Exit != c.exit {
+				t.Errorf("%s with --min-hits %s: got %+v and %v, want the exit code %d", c.script, c.minHits, r, err, c.exit)
+			}
+		}
+	}
+}
+
+// A fault whose end only a supervisor knows does not outlast that supervisor. Other faults do.
+func TestTimedFaultsEndWithTheirSupervisor(t *testing.T) {
+	const lasting = "api tenant header X-Test=a status 429"
+	c := up(t, filepath.Join(t.TempDir(), "old"), "--nodes", "1", "--edges", "1")
+	w := c.tenant(t)
+	addFaults := func() {
+		c.fault(t, "api tenant status 503")
+		c.fault(t, "dns ns1 down")
+		(&faultLife{t: t, addresses: c.addresses}).order(http.MethodPost, "/_postern/faults", `{"fault": "`+lasting+`"}`, nil)
+	}
+	expectLasting := func() {
+		t.Helper()
+		listed := (&faultLife{t: t, addresses: c.addresses}).list()
+		if len(listed) != 1 || listed[0].Fault != lasting {
+			t.Errorf("the list has %+v, want only %s", listed, lasting)
+		}
+		if got := statusesOf(t, w, c.edges(), 1); got[0] != http.StatusOK {
+			t.Errorf("got the status %d", got[0])
+		}
+	}
+
+	addFaults()
+	c.run(t, "kill", "n1")
+	c.run(t, "down")
+	c = up(t, c.dir)
+	expectLasting()
+
+	addFaults()
+	dir, _ := c.moveByBackup(t)
+	c = up(t, dir, "--nodes", "1", "--edges", "1")
+	expectLasting()
 }

@@ -97,7 +97,7 @@ type faultLife struct {
 
 	backend string
 	api     string
-	// faults maps each target to its active fault.
+	// faults maps each target, including its selector, to its active fault.
 	faults map[string]*expectedFault
 	// added counts the faults so far. Each gets its own status, by which the client recognizes it.
 	added int
@@ -105,9 +105,24 @@ type faultLife struct {
 
 type expectedFault struct {
 	text          string
+	selector      drawnSelector
 	status, first int
 	hits          int
 	mayLackHits   bool
+}
+
+// drawnSelector is the text of a selector, and the client's own rule for it.
+type drawnSelector struct {
+	text    string
+	matches func(*http.Request) bool
+}
+
+var drawnSelectors = []drawnSelector{
+	{"", func(*http.Request) bool { return true }},
+	{" POST", func(r *http.Request) bool { return r.Method == http.MethodPost }},
+	{" /pets/{id}", func(r *http.Request) bool { return r.URL.Path == "/test/pets/7" }},
+	{" GET /pets", func(r *http.Request) bool { return r.Method == http.MethodGet && r.URL.Path == "/test/pets" }},
+	{` /* header "X-Test=a, b"`, func(r *http.Request) bool { return r.Header.Get("X-Test") == "a, b" }},
 }
 
 func (f *expectedFault) isUsedUp() bool { return f.first > 0 && f.hits == f.first }
@@ -187,8 +202,9 @@ func (l *faultLife) order(method, path, body string, out any) {
 
 func (l *faultLife) deploy() {
 	var api struct{ ID string }
-	l.order(http.MethodPost, "/restapis?mode=import", `{"openapi": "3.0.1", "info": {"title": "shop"}, "paths": {"/pets": {"get": {
-		"x-amazon-apigateway-integration": {"type": "http_proxy", "httpMethod": "GET", "uri": "http://`+l.backend+`"}}}}}`, &api)
+	l.order(http.MethodPost, "/restapis?mode=import", `{"openapi": "3.0.1", "info": {"title": "shop"}, "paths": {
+		"/{proxy+}": {"x-amazon-apigateway-any-method": {"x-amazon-apigateway-integration": {"type": "http_proxy", "httpMethod": "GET",
+			"uri": "http://`+l.backend+`"}}}}}`, &api)
 	l.api = api.ID
 	l.order(http.MethodPost, "/restapis/"+l.api+"/deployments", `{"stageName": "test"}`, nil)
 	l.order(http.MethodPost, "/_postern/wait", "{}", nil)
@@ -198,7 +214,11 @@ func (l *faultLife) drawTarget() string { return []string{"api shop", "api all"}
 
 func (l *faultLife) drawFault(target string) (string, *expectedFault) {
 	l.added++
-	f := &expectedFault{status: 400 + l.added%200}
+	f := &expectedFault{status: 400 + l.added%200, selector: drawnSelectors[0]}
+	if strings.HasPrefix(target, "api") && l.random.IntN(3) > 0 {
+		f.selector = drawnSelectors[l.random.IntN(len(drawnSelectors))]
+		target += f.selector.text
+	}
 	f.text = fmt.Sprint(target, " status ", f.status)
 	// Each edge counts the first requests to a backend by itself.
 	if strings.HasPrefix(target, "api") && l.random.IntN(3) > 0 {
@@ -219,9 +239,15 @@ func (l *faultLife) add(target string, f *expectedFault) {
 }
 
 func (l *faultLife) replace() {
-	l.add(l.drawFault("api shop"))
+	target, first := l.drawFault("api shop")
+	l.add(target, first)
 	l.call()
-	l.add(l.drawFault("api shop"))
+	for {
+		if same, second := l.drawFault("api shop"); same == target {
+			l.add(target, second)
+			return
+		}
+	}
 }
 
 func (l *faultLife) addAgain() {
@@ -229,7 +255,7 @@ func (l *faultLife) addAgain() {
 	l.call()
 	for _, target := range slices.Sorted(maps.Keys(l.faults)) {
 		f := l.faults[target]
-		l.add(target, &expectedFault{text: f.text, status: f.status, first: f.first})
+		l.add(target, &expectedFault{text: f.text, selector: f.selector, status: f.status, first: f.first})
 	}
 }
 
@@ -275,7 +301,7 @@ func (l *faultLife) reset() {
 
 func (l *faultLife) deleteAPI() {
 	l.order(http.MethodDelete, "/restapis/"+l.api, "", nil)
-	delete(l.faults, "api shop")
+	maps.DeleteFunc(l.faults, func(target string, _ *expectedFault) bool { return strings.HasPrefix(target, "api shop") })
 	l.checkList()
 	l.deploy()
 }
@@ -298,14 +324,20 @@ func (l *faultLife) call() {
 	l.checkList()
 }
 
-// send sends some requests, each of which must meet an active fault if there is one.
+// send sends some requests, each of which must be affected by an active fault if any selects it.
 func (l *faultLife) send() {
 	l.t.Helper()
-	for range 2 + l.random.IntN(4) {
-		response, err := l.client.Get("https://" + l.api + ".execute-api.us-west-2.amazonaws.com/test/pets")
+	either := func(a, b string) string { return []string{a, b}[l.random.IntN(2)] }
+	for range 4 + l.random.IntN(6) {
+		url := "https://" + l.api + ".execute-api.us-west-2.amazonaws.com/test/pets" + either("?id=7", "/7")
+		request, err := http.NewRequestWithContext(l.t.Context(), either(http.MethodGet, http.MethodPost), url, nil)
+		mustAll(l.t, err)
+		request.Header.Set("X-Test", either("a", "a, b"))
+		response, err := l.client.Do(request)
 		mustAll(l.t, err)
 		mustAll(l.t, response.Body.Close())
-		active := slices.DeleteFunc(slices.Collect(maps.Values(l.faults)), (*expectedFault).isUsedUp)
+		isSpared := func(f *expectedFault) bool { return f.isUsedUp() || !f.selector.matches(request) }
+		active := slices.DeleteFunc(slices.Collect(maps.Values(l.faults)), isSpared)
 		i := slices.IndexFunc(active, func(f *expectedFault) bool { return f.status == response.StatusCode })
 		switch {
 		case i >= 0:

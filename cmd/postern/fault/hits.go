@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
@@ -41,9 +42,23 @@ func describeHits(ended supervision.Held) string {
 	case ended.HitsIncomplete:
 		return fmt.Sprintf("at least %s; a process has restarted or does not respond", cli.Counted(int(ended.Hits), "hit"))
 	case ended.Hits == 0 && ended.EndedBy == "":
-		return "no hits: " + ended.Fault.WhyNoHits()
+		return "no hits: " + ended.Fault.CauseOfNoHits()
 	}
 	return cli.Counted(int(ended.Hits), "hit")
+}
+
+// checkHits returns an error if a program's success says too little about a fault.
+func checkHits(ended supervision.Held, minHits int64) error {
+	isKnown := ended.ID != "" && ended.KnownHits() != nil
+	switch {
+	case minHits > 0 && !isKnown:
+		return fmt.Errorf("--min-hits %d: the fault's hits are unknown", minHits)
+	case ended.Hits < minHits:
+		return fmt.Errorf("--min-hits %d: the fault had %s", minHits, cli.Counted(int(ended.Hits), "hit"))
+	case ended.EndedBy != "" && isKnown && ended.Hits == 0:
+		return errors.New("the fault ended before it had any hit; if the program resets the cluster, let it add the fault after that reset")
+	}
+	return nil
 }
 
 func noteSeparateCounts(g *cli.Globals, f fault.Fault) {

@@ -24,6 +24,7 @@ type record struct {
 	client adminv1.AdminClient
 	fault  fault.Fault
 	added  faults.Active
+	stored *adminv1.DnsFault
 }
 
 // record injects a fault through a node. The fault lasts for --for, or else until it is cleared.
@@ -42,7 +43,7 @@ func (c *addCmd) record(
 		noteSeparateCounts(g, wanted)
 	}
 	held.ID = added.Fault.ID
-	return supervision.Added{Fault: held, Replaced: added.Replaced}, record{client, wanted, added.Fault}, nil
+	return supervision.Added{Fault: held, Replaced: added.Replaced}, record{client, wanted, added.Fault, added.Record}, nil
 }
 
 // endPatience is the timeout for clearing stored faults in the control plane before a command exits.
@@ -67,7 +68,7 @@ func (r record) during(ctx context.Context, do func(context.Context) error) (las
 	return last, err
 }
 
-// readEnd returns the fault's hits, or what has ended the fault.
+// readEnd returns the fault's hits, and what has ended the fault.
 func (r record) readEnd(ctx context.Context) supervision.Held {
 	last := supervision.Held{Fault: r.fault}
 	active, err := faults.Cluster{Admin: r.client, CountsHits: true}.List(ctx)
@@ -83,6 +84,16 @@ func (r record) readEnd(ctx context.Context) supervision.Held {
 		last.Hits = *cmp.Or(active[i].Hits, new(int64))
 		last.HitsIncomplete = active[i].HitsIncomplete
 		last.IsUncounted = active[i].Hits == nil
+	}
+	if last.EndedBy == "" {
+		return last
+	}
+	// After an error, the hits remain unknown.
+	counted, _ := r.client.ListDnsFaults(ctx, &adminv1.ListDnsFaultsRequest{Ended: r.stored})
+	if ended := counted.GetEnded(); ended != nil && ended.Hits != nil {
+		last.ID = r.added.ID
+		last.Hits = ended.GetHits()
+		last.HitsIncomplete = ended.GetHitsIncomplete()
 	}
 	return last
 }

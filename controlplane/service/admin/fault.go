@@ -98,6 +98,9 @@ func (a *server) ListDnsFaults(ctx context.Context, req *adminv1.ListDnsFaultsRe
 	case req.GetWithHits():
 		a.addHits(ctx, v, response.GetFaults())
 	}
+	if req.GetEnded() != nil {
+		response.Ended = a.withLastHits(ctx, v, req.GetEnded())
+	}
 	if req.GetCallsOf() != "" {
 		a.addAffectedCalls(ctx, req, response)
 	}

@@ -118,6 +118,31 @@ func (a *server) addHits(ctx context.Context, v *state.View, faults []*adminv1.D
 	}
 }
 
+// withLastHits returns a fault that has ended, with its hits if the processes that count them still remember the fault.
+func (a *server) withLastHits(ctx context.Context, v *state.View, ended *adminv1.DnsFault) *adminv1.DnsFault {
+	f := proto.CloneOf(ended)
+	f.Hits = nil
+	switch parsed, _ := fault.Recorded(f); {
+	case parsed.Kind == fault.Backend:
+		f.Hits = a.cfg.LocalFaults.BackendHits(f.GetId())
+	case !parsed.IsOutage():
+		f.Hits = a.cfg.LocalFaults.RecordedHits(parsed)
+	case parsed.CountsHits():
+		o := &outagev1.Outage{Fault: f.GetOutage(), BeganAt: f.GetSetAtUnixNano()}
+		remembers := func(report *outagev1.Hits) bool {
+			_, exists := report.GetByKey()[outage.Key(o)]
+			return exists
+		}
+		surveys := map[fault.Role]hitSurvey{fault.Edge: a.surveyEdges(ctx, v), fault.Node: a.surveyNodes(ctx)}
+		for role, survey := range surveys {
+			if parsed.IsCountedBy(role) && slices.ContainsFunc(survey.reports, remembers) {
+				survey.addTo(f, &outagev1.StoredOutage{Outage: o, BeganAt: o.GetBeganAt()}, false)
+			}
+		}
+	}
+	return f
+}
+
 // noteLostHits records in txn that a process is removed, so that no later survey takes its hits for complete.
 func noteLostHits(v *state.View, txn *statev1.Txn, role fault.Role) {
 	for r := range v.All(statev1.Type_TYPE_OUTAGE) {

@@ -59,6 +59,8 @@ func (a *server) setOutage(ctx context.Context, req *adminv1.SetDnsFaultRequest)
 		return nil, err
 	}
 	a.awaitOutages(ctx, index, describeOutage(record, a.cfg.Now()))
+	// This node then remembers an outage that ends without any hit.
+	a.cfg.Tally.Update()
 	response := &adminv1.SetDnsFaultResponse{
 		Fault:            describeOutage(record, a.cfg.Now()),
 		Index:            index,

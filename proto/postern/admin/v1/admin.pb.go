@@ -3254,7 +3254,9 @@ type ListDnsFaultsRequest struct {
 	// Whether to count only the calls and hits at this node.
 	Local bool `protobuf:"varint,202,opt,name=local,proto3" json:"local,omitempty"`
 	// Whether to count the hits of the faults.
-	WithHits      bool `protobuf:"varint,203,opt,name=with_hits,json=withHits,proto3" json:"with_hits,omitempty"`
+	WithHits bool `protobuf:"varint,203,opt,name=with_hits,json=withHits,proto3" json:"with_hits,omitempty"`
+	// A fault that has recently ended, as SetDnsFault has returned it, whose hits are to be counted.
+	Ended         *DnsFault `protobuf:"bytes,204,opt,name=ended,proto3" json:"ended,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3317,6 +3319,13 @@ func (x *ListDnsFaultsRequest) GetWithHits() bool {
 	return false
 }
 
+func (x *ListDnsFaultsRequest) GetEnded() *DnsFault {
+	if x != nil {
+		return x.Ended
+	}
+	return nil
+}
+
 type ListDnsFaultsResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Faults  []*DnsFault            `protobuf:"bytes,1,rep,name=faults,proto3" json:"faults,omitempty"`
@@ -3326,7 +3335,9 @@ type ListDnsFaultsResponse struct {
 	// Whether a node has not reported its calls.
 	Incomplete bool `protobuf:"varint,202,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
 	// The answer to a local request with_hits.
-	NodeHits      *v12.Hits `protobuf:"bytes,203,opt,name=node_hits,json=nodeHits,proto3" json:"node_hits,omitempty"`
+	NodeHits *v12.Hits `protobuf:"bytes,203,opt,name=node_hits,json=nodeHits,proto3" json:"node_hits,omitempty"`
+	// The fault `ended` of the request, with its hits if they are still known.
+	Ended         *DnsFault `protobuf:"bytes,204,opt,name=ended,proto3" json:"ended,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3392,6 +3403,13 @@ func (x *ListDnsFaultsResponse) GetIncomplete() bool {
 func (x *ListDnsFaultsResponse) GetNodeHits() *v12.Hits {
 	if x != nil {
 		return x.NodeHits
+	}
+	return nil
+}
+
+func (x *ListDnsFaultsResponse) GetEnded() *DnsFault {
+	if x != nil {
+		return x.Ended
 	}
 	return nil
 }
@@ -9144,12 +9162,13 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x05fault\x18\x01 \x01(\v2\x1a.postern.admin.v1.DnsFaultR\x05fault\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12+\n" +
 	"\x11counts_separately\x18\x03 \x01(\bR\x10countsSeparately\x126\n" +
-	"\breplaced\x18\x04 \x01(\v2\x1a.postern.admin.v1.DnsFaultR\breplaced\"\x8b\x01\n" +
+	"\breplaced\x18\x04 \x01(\v2\x1a.postern.admin.v1.DnsFaultR\breplaced\"\xbe\x01\n" +
 	"\x14ListDnsFaultsRequest\x12\"\n" +
 	"\fwith_impacts\x18\xc8\x01 \x01(\bR\vwithImpacts\x12\x1a\n" +
 	"\bcalls_of\x18\xc9\x01 \x01(\tR\acallsOf\x12\x15\n" +
 	"\x05local\x18\xca\x01 \x01(\bR\x05local\x12\x1c\n" +
-	"\twith_hits\x18\xcb\x01 \x01(\bR\bwithHits\"\xfe\x02\n" +
+	"\twith_hits\x18\xcb\x01 \x01(\bR\bwithHits\x121\n" +
+	"\x05ended\x18\xcc\x01 \x01(\v2\x1a.postern.admin.v1.DnsFaultR\x05ended\"\xb1\x03\n" +
 	"\x15ListDnsFaultsResponse\x122\n" +
 	"\x06faults\x18\x01 \x03(\v2\x1a.postern.admin.v1.DnsFaultR\x06faults\x123\n" +
 	"\aimpacts\x18\xc8\x01 \x03(\v2\x18.postern.admin.v1.ImpactR\aimpacts\x12b\n" +
@@ -9157,7 +9176,8 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"incomplete\x18\xca\x01 \x01(\bR\n" +
 	"incomplete\x125\n" +
-	"\tnode_hits\x18\xcb\x01 \x01(\v2\x17.postern.outage.v1.HitsR\bnodeHits\x1a@\n" +
+	"\tnode_hits\x18\xcb\x01 \x01(\v2\x17.postern.outage.v1.HitsR\bnodeHits\x121\n" +
+	"\x05ended\x18\xcc\x01 \x01(\v2\x1a.postern.admin.v1.DnsFaultR\x05ended\x1a@\n" +
 	"\x12AffectedCallsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"P\n" +
@@ -9923,180 +9943,182 @@ var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	5,   // 29: postern.admin.v1.ListDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
 	41,  // 30: postern.admin.v1.SetDnsFaultResponse.fault:type_name -> postern.admin.v1.DnsFault
 	41,  // 31: postern.admin.v1.SetDnsFaultResponse.replaced:type_name -> postern.admin.v1.DnsFault
-	41,  // 32: postern.admin.v1.ListDnsFaultsResponse.faults:type_name -> postern.admin.v1.DnsFault
-	46,  // 33: postern.admin.v1.ListDnsFaultsResponse.impacts:type_name -> postern.admin.v1.Impact
-	129, // 34: postern.admin.v1.ListDnsFaultsResponse.affected_calls:type_name -> postern.admin.v1.ListDnsFaultsResponse.AffectedCallsEntry
-	146, // 35: postern.admin.v1.ListDnsFaultsResponse.node_hits:type_name -> postern.outage.v1.Hits
-	41,  // 36: postern.admin.v1.ClearDnsFaultsResponse.cleared:type_name -> postern.admin.v1.DnsFault
-	58,  // 37: postern.admin.v1.EnsureClientResponse.mappings:type_name -> postern.admin.v1.AddressMapping
-	147, // 38: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
-	130, // 39: postern.admin.v1.EnsureClientResponse.inbound_resolvers:type_name -> postern.admin.v1.EnsureClientResponse.InboundResolversEntry
-	148, // 40: postern.admin.v1.EnsureClientResponse.balancer_sockets:type_name -> postern.state.v1.BalancerSocket
-	51,  // 41: postern.admin.v1.EnsureClientResponse.real_network:type_name -> postern.admin.v1.RealNetwork
-	131, // 42: postern.admin.v1.RealNetwork.endpoint_ports:type_name -> postern.admin.v1.RealNetwork.EndpointPortsEntry
-	149, // 43: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
-	147, // 44: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
-	63,  // 45: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
-	58,  // 46: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
-	62,  // 47: postern.admin.v1.KeepServerResponse.remote_clients:type_name -> postern.admin.v1.RemoteClient
-	61,  // 48: postern.admin.v1.KeepServerResponse.decisions:type_name -> postern.admin.v1.ClientDecision
-	147, // 49: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
-	150, // 50: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
-	151, // 51: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
-	150, // 52: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
-	132, // 53: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
-	152, // 54: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
-	153, // 55: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
-	133, // 56: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
-	154, // 57: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
-	89,  // 58: postern.admin.v1.AccessComparison.doubts:type_name -> postern.admin.v1.Doubt
-	134, // 59: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
-	135, // 60: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
-	75,  // 61: postern.admin.v1.GetCanaryCountsResponse.access:type_name -> postern.admin.v1.AccessComparison
-	155, // 62: postern.admin.v1.ReadRequestsRequest.cache_check:type_name -> postern.edge.v1.CacheCheck
-	79,  // 63: postern.admin.v1.ReadRequestsResponse.requests:type_name -> postern.admin.v1.ServedRequest
-	156, // 64: postern.admin.v1.GetTrafficResponse.traffic:type_name -> postern.edge.v1.Traffic
-	136, // 65: postern.admin.v1.GetTrafficResponse.unreached:type_name -> postern.admin.v1.GetTrafficResponse.UnreachedEntry
-	157, // 66: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
-	137, // 67: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
-	138, // 68: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
-	158, // 69: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
-	86,  // 70: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
-	139, // 71: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
-	159, // 72: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
-	140, // 73: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
-	93,  // 74: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
-	1,   // 75: postern.admin.v1.ExplainConnectionResponse.verdict:type_name -> postern.admin.v1.Verdict
-	141, // 76: postern.admin.v1.ExplainConnectionResponse.unasked_edges:type_name -> postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
-	90,  // 77: postern.admin.v1.ExplainConnectionResponse.survey:type_name -> postern.admin.v1.Survey
-	89,  // 78: postern.admin.v1.ExplainConnectionResponse.doubts:type_name -> postern.admin.v1.Doubt
-	92,  // 79: postern.admin.v1.Survey.dependencies:type_name -> postern.admin.v1.Dependency
-	160, // 80: postern.admin.v1.Survey.routing:type_name -> postern.dns.v1.Routing
-	92,  // 81: postern.admin.v1.Survey.client:type_name -> postern.admin.v1.Dependency
-	91,  // 82: postern.admin.v1.Survey.client_vpc_subnets:type_name -> postern.admin.v1.SurveyedSubnet
-	0,   // 83: postern.admin.v1.Dependency.kind:type_name -> postern.admin.v1.DependencyKind
-	94,  // 84: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
-	150, // 85: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
-	161, // 86: postern.admin.v1.Hop.reason:type_name -> postern.hop.v1.Reason
-	97,  // 87: postern.admin.v1.ListLabelsResponse.labels:type_name -> postern.admin.v1.Label
-	100, // 88: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
-	100, // 89: postern.admin.v1.ListWarningsResponse.gaps:type_name -> postern.admin.v1.Warning
-	38,  // 90: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
-	103, // 91: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
-	142, // 92: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
-	5,   // 93: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
-	162, // 94: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
-	108, // 95: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
-	109, // 96: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
-	118, // 97: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
-	118, // 98: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
-	163, // 99: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
-	164, // 100: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
-	2,   // 101: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
-	9,   // 102: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
-	12,  // 103: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
-	14,  // 104: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
-	16,  // 105: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
-	18,  // 106: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
-	21,  // 107: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
-	23,  // 108: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
-	25,  // 109: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
-	27,  // 110: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
-	31,  // 111: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
-	33,  // 112: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
-	35,  // 113: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
-	37,  // 114: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
-	42,  // 115: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
-	44,  // 116: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
-	47,  // 117: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
-	49,  // 118: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
-	52,  // 119: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
-	54,  // 120: postern.admin.v1.Admin.RouteFunctionCall:input_type -> postern.admin.v1.RouteFunctionCallRequest
-	56,  // 121: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
-	59,  // 122: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
-	64,  // 123: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
-	66,  // 124: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
-	68,  // 125: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
-	70,  // 126: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
-	72,  // 127: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
-	74,  // 128: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
-	80,  // 129: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
-	77,  // 130: postern.admin.v1.Admin.ReadRequests:input_type -> postern.admin.v1.ReadRequestsRequest
-	165, // 131: postern.admin.v1.Admin.ListFlows:input_type -> postern.admin.v1.ListFlowsRequest
-	166, // 132: postern.admin.v1.Admin.ReportFlows:input_type -> postern.admin.v1.ReportFlowsRequest
-	167, // 133: postern.admin.v1.Admin.CheckFlows:input_type -> postern.admin.v1.CheckFlowsRequest
-	168, // 134: postern.admin.v1.Admin.WatchOutages:input_type -> postern.admin.v1.WatchOutagesRequest
-	82,  // 135: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
-	84,  // 136: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
-	87,  // 137: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
-	169, // 138: postern.admin.v1.Admin.Check:input_type -> postern.admin.v1.CheckRequest
-	95,  // 139: postern.admin.v1.Admin.ListLabels:input_type -> postern.admin.v1.ListLabelsRequest
-	98,  // 140: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
-	101, // 141: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
-	106, // 142: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
-	110, // 143: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
-	116, // 144: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
-	112, // 145: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
-	114, // 146: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
-	121, // 147: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
-	119, // 148: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
-	170, // 149: postern.admin.v1.Admin.LoadExisting:input_type -> postern.admin.v1.LoadExistingRequest
-	104, // 150: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
-	7,   // 151: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
-	10,  // 152: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
-	13,  // 153: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
-	15,  // 154: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
-	17,  // 155: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
-	19,  // 156: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
-	22,  // 157: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
-	24,  // 158: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
-	26,  // 159: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
-	28,  // 160: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
-	32,  // 161: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
-	34,  // 162: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
-	36,  // 163: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
-	40,  // 164: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
-	43,  // 165: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
-	45,  // 166: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
-	48,  // 167: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
-	50,  // 168: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
-	53,  // 169: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
-	55,  // 170: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
-	57,  // 171: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
-	60,  // 172: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
-	65,  // 173: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
-	67,  // 174: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
-	69,  // 175: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
-	71,  // 176: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
-	73,  // 177: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
-	76,  // 178: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
-	81,  // 179: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
-	78,  // 180: postern.admin.v1.Admin.ReadRequests:output_type -> postern.admin.v1.ReadRequestsResponse
-	171, // 181: postern.admin.v1.Admin.ListFlows:output_type -> postern.admin.v1.ListFlowsResponse
-	172, // 182: postern.admin.v1.Admin.ReportFlows:output_type -> postern.admin.v1.ReportFlowsResponse
-	173, // 183: postern.admin.v1.Admin.CheckFlows:output_type -> postern.admin.v1.CheckFlowsResponse
-	174, // 184: postern.admin.v1.Admin.WatchOutages:output_type -> postern.admin.v1.WatchOutagesResponse
-	83,  // 185: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
-	85,  // 186: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
-	88,  // 187: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
-	175, // 188: postern.admin.v1.Admin.Check:output_type -> postern.admin.v1.CheckResponse
-	96,  // 189: postern.admin.v1.Admin.ListLabels:output_type -> postern.admin.v1.ListLabelsResponse
-	99,  // 190: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
-	102, // 191: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
-	107, // 192: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
-	111, // 193: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
-	117, // 194: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
-	113, // 195: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
-	115, // 196: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
-	122, // 197: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
-	120, // 198: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
-	176, // 199: postern.admin.v1.Admin.LoadExisting:output_type -> postern.admin.v1.LoadExistingResponse
-	105, // 200: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
-	151, // [151:201] is the sub-list for method output_type
-	101, // [101:151] is the sub-list for method input_type
-	101, // [101:101] is the sub-list for extension type_name
-	101, // [101:101] is the sub-list for extension extendee
-	0,   // [0:101] is the sub-list for field type_name
+	41,  // 32: postern.admin.v1.ListDnsFaultsRequest.ended:type_name -> postern.admin.v1.DnsFault
+	41,  // 33: postern.admin.v1.ListDnsFaultsResponse.faults:type_name -> postern.admin.v1.DnsFault
+	46,  // 34: postern.admin.v1.ListDnsFaultsResponse.impacts:type_name -> postern.admin.v1.Impact
+	129, // 35: postern.admin.v1.ListDnsFaultsResponse.affected_calls:type_name -> postern.admin.v1.ListDnsFaultsResponse.AffectedCallsEntry
+	146, // 36: postern.admin.v1.ListDnsFaultsResponse.node_hits:type_name -> postern.outage.v1.Hits
+	41,  // 37: postern.admin.v1.ListDnsFaultsResponse.ended:type_name -> postern.admin.v1.DnsFault
+	41,  // 38: postern.admin.v1.ClearDnsFaultsResponse.cleared:type_name -> postern.admin.v1.DnsFault
+	58,  // 39: postern.admin.v1.EnsureClientResponse.mappings:type_name -> postern.admin.v1.AddressMapping
+	147, // 40: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
+	130, // 41: postern.admin.v1.EnsureClientResponse.inbound_resolvers:type_name -> postern.admin.v1.EnsureClientResponse.InboundResolversEntry
+	148, // 42: postern.admin.v1.EnsureClientResponse.balancer_sockets:type_name -> postern.state.v1.BalancerSocket
+	51,  // 43: postern.admin.v1.EnsureClientResponse.real_network:type_name -> postern.admin.v1.RealNetwork
+	131, // 44: postern.admin.v1.RealNetwork.endpoint_ports:type_name -> postern.admin.v1.RealNetwork.EndpointPortsEntry
+	149, // 45: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
+	147, // 46: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
+	63,  // 47: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
+	58,  // 48: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
+	62,  // 49: postern.admin.v1.KeepServerResponse.remote_clients:type_name -> postern.admin.v1.RemoteClient
+	61,  // 50: postern.admin.v1.KeepServerResponse.decisions:type_name -> postern.admin.v1.ClientDecision
+	147, // 51: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
+	150, // 52: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
+	151, // 53: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
+	150, // 54: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
+	132, // 55: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
+	152, // 56: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
+	153, // 57: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
+	133, // 58: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
+	154, // 59: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
+	89,  // 60: postern.admin.v1.AccessComparison.doubts:type_name -> postern.admin.v1.Doubt
+	134, // 61: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
+	135, // 62: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
+	75,  // 63: postern.admin.v1.GetCanaryCountsResponse.access:type_name -> postern.admin.v1.AccessComparison
+	155, // 64: postern.admin.v1.ReadRequestsRequest.cache_check:type_name -> postern.edge.v1.CacheCheck
+	79,  // 65: postern.admin.v1.ReadRequestsResponse.requests:type_name -> postern.admin.v1.ServedRequest
+	156, // 66: postern.admin.v1.GetTrafficResponse.traffic:type_name -> postern.edge.v1.Traffic
+	136, // 67: postern.admin.v1.GetTrafficResponse.unreached:type_name -> postern.admin.v1.GetTrafficResponse.UnreachedEntry
+	157, // 68: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
+	137, // 69: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
+	138, // 70: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
+	158, // 71: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
+	86,  // 72: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
+	139, // 73: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
+	159, // 74: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
+	140, // 75: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
+	93,  // 76: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
+	1,   // 77: postern.admin.v1.ExplainConnectionResponse.verdict:type_name -> postern.admin.v1.Verdict
+	141, // 78: postern.admin.v1.ExplainConnectionResponse.unasked_edges:type_name -> postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
+	90,  // 79: postern.admin.v1.ExplainConnectionResponse.survey:type_name -> postern.admin.v1.Survey
+	89,  // 80: postern.admin.v1.ExplainConnectionResponse.doubts:type_name -> postern.admin.v1.Doubt
+	92,  // 81: postern.admin.v1.Survey.dependencies:type_name -> postern.admin.v1.Dependency
+	160, // 82: postern.admin.v1.Survey.routing:type_name -> postern.dns.v1.Routing
+	92,  // 83: postern.admin.v1.Survey.client:type_name -> postern.admin.v1.Dependency
+	91,  // 84: postern.admin.v1.Survey.client_vpc_subnets:type_name -> postern.admin.v1.SurveyedSubnet
+	0,   // 85: postern.admin.v1.Dependency.kind:type_name -> postern.admin.v1.DependencyKind
+	94,  // 86: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
+	150, // 87: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
+	161, // 88: postern.admin.v1.Hop.reason:type_name -> postern.hop.v1.Reason
+	97,  // 89: postern.admin.v1.ListLabelsResponse.labels:type_name -> postern.admin.v1.Label
+	100, // 90: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
+	100, // 91: postern.admin.v1.ListWarningsResponse.gaps:type_name -> postern.admin.v1.Warning
+	38,  // 92: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
+	103, // 93: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
+	142, // 94: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	5,   // 95: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
+	162, // 96: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
+	108, // 97: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
+	109, // 98: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
+	118, // 99: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
+	118, // 100: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
+	163, // 101: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
+	164, // 102: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
+	2,   // 103: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
+	9,   // 104: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
+	12,  // 105: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
+	14,  // 106: postern.admin.v1.Admin.AddPeer:input_type -> postern.admin.v1.AddPeerRequest
+	16,  // 107: postern.admin.v1.Admin.RemovePeer:input_type -> postern.admin.v1.RemovePeerRequest
+	18,  // 108: postern.admin.v1.Admin.TransferLeader:input_type -> postern.admin.v1.TransferLeaderRequest
+	21,  // 109: postern.admin.v1.Admin.RegisterPlaces:input_type -> postern.admin.v1.RegisterPlacesRequest
+	23,  // 110: postern.admin.v1.Admin.RemovePlace:input_type -> postern.admin.v1.RemovePlaceRequest
+	25,  // 111: postern.admin.v1.Admin.RevokeCertificate:input_type -> postern.admin.v1.RevokeCertificateRequest
+	27,  // 112: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
+	31,  // 113: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
+	33,  // 114: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
+	35,  // 115: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
+	37,  // 116: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
+	42,  // 117: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
+	44,  // 118: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
+	47,  // 119: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
+	49,  // 120: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
+	52,  // 121: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
+	54,  // 122: postern.admin.v1.Admin.RouteFunctionCall:input_type -> postern.admin.v1.RouteFunctionCallRequest
+	56,  // 123: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
+	59,  // 124: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
+	64,  // 125: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
+	66,  // 126: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
+	68,  // 127: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
+	70,  // 128: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
+	72,  // 129: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
+	74,  // 130: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
+	80,  // 131: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
+	77,  // 132: postern.admin.v1.Admin.ReadRequests:input_type -> postern.admin.v1.ReadRequestsRequest
+	165, // 133: postern.admin.v1.Admin.ListFlows:input_type -> postern.admin.v1.ListFlowsRequest
+	166, // 134: postern.admin.v1.Admin.ReportFlows:input_type -> postern.admin.v1.ReportFlowsRequest
+	167, // 135: postern.admin.v1.Admin.CheckFlows:input_type -> postern.admin.v1.CheckFlowsRequest
+	168, // 136: postern.admin.v1.Admin.WatchOutages:input_type -> postern.admin.v1.WatchOutagesRequest
+	82,  // 137: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
+	84,  // 138: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
+	87,  // 139: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
+	169, // 140: postern.admin.v1.Admin.Check:input_type -> postern.admin.v1.CheckRequest
+	95,  // 141: postern.admin.v1.Admin.ListLabels:input_type -> postern.admin.v1.ListLabelsRequest
+	98,  // 142: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
+	101, // 143: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
+	106, // 144: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
+	110, // 145: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
+	116, // 146: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
+	112, // 147: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
+	114, // 148: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
+	121, // 149: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
+	119, // 150: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
+	170, // 151: postern.admin.v1.Admin.LoadExisting:input_type -> postern.admin.v1.LoadExistingRequest
+	104, // 152: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
+	7,   // 153: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
+	10,  // 154: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
+	13,  // 155: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
+	15,  // 156: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
+	17,  // 157: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
+	19,  // 158: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
+	22,  // 159: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
+	24,  // 160: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
+	26,  // 161: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
+	28,  // 162: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
+	32,  // 163: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
+	34,  // 164: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
+	36,  // 165: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
+	40,  // 166: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
+	43,  // 167: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
+	45,  // 168: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
+	48,  // 169: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
+	50,  // 170: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
+	53,  // 171: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
+	55,  // 172: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
+	57,  // 173: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
+	60,  // 174: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
+	65,  // 175: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
+	67,  // 176: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
+	69,  // 177: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
+	71,  // 178: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
+	73,  // 179: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
+	76,  // 180: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
+	81,  // 181: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
+	78,  // 182: postern.admin.v1.Admin.ReadRequests:output_type -> postern.admin.v1.ReadRequestsResponse
+	171, // 183: postern.admin.v1.Admin.ListFlows:output_type -> postern.admin.v1.ListFlowsResponse
+	172, // 184: postern.admin.v1.Admin.ReportFlows:output_type -> postern.admin.v1.ReportFlowsResponse
+	173, // 185: postern.admin.v1.Admin.CheckFlows:output_type -> postern.admin.v1.CheckFlowsResponse
+	174, // 186: postern.admin.v1.Admin.WatchOutages:output_type -> postern.admin.v1.WatchOutagesResponse
+	83,  // 187: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
+	85,  // 188: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
+	88,  // 189: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
+	175, // 190: postern.admin.v1.Admin.Check:output_type -> postern.admin.v1.CheckResponse
+	96,  // 191: postern.admin.v1.Admin.ListLabels:output_type -> postern.admin.v1.ListLabelsResponse
+	99,  // 192: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
+	102, // 193: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
+	107, // 194: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
+	111, // 195: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
+	117, // 196: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
+	113, // 197: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
+	115, // 198: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
+	122, // 199: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
+	120, // 200: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
+	176, // 201: postern.admin.v1.Admin.LoadExisting:output_type -> postern.admin.v1.LoadExistingResponse
+	105, // 202: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
+	153, // [153:203] is the sub-list for method output_type
+	103, // [103:153] is the sub-list for method input_type
+	103, // [103:103] is the sub-list for extension type_name
+	103, // [103:103] is the sub-list for extension extendee
+	0,   // [0:103] is the sub-list for field type_name
 }
 
 func init() { file_postern_admin_v1_admin_proto_init() }

@@ -408,7 +408,7 @@ func (x *StoredOutage) GetIsHeld() bool {
 // Hits counts the requests that outages have affected in one edge or node.
 type Hits struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A key consists of an outage's began_at, a space and its text.
+	// A key consists of an outage's began_at, a space and its text. Releases since 1.8.0 include recently ended outages.
 	ByKey map[string]int64 `protobuf:"bytes,1,rep,name=by_key,json=byKey,proto3" json:"by_key,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// The wall time at which the process began to count, in Unix nanoseconds.
 	Since int64 `protobuf:"varint,2,opt,name=since,proto3" json:"since,omitempty"`
