@@ -2,7 +2,6 @@ package posterntest
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -29,27 +28,32 @@ import (
 // those kinds.
 func (c *Cluster) AddFault(ctx context.Context, text string) error {
 	wanted, err := fault.Parse(text)
+	if err == nil {
+		_, err = c.addFault(ctx, wanted, false)
+	}
+	return err
+}
+
+// addFault injects a fault. If isHeld is true, an identical backend fault does not replace the fault.
+func (c *Cluster) addFault(ctx context.Context, wanted fault.Fault, isHeld bool) (faults.Active, error) {
 	switch {
-	case err != nil:
-		return err
 	case wanted.Recorded():
 		// An edge that has stopped earlier must not make the hits of this fault uncertain.
 		if err := c.deregisterStoppedEdges(ctx); err != nil {
-			return err
+			return faults.Active{}, err
 		}
-		_, err = faults.Cluster{Admin: c.admin}.Add(ctx, wanted, 0)
-	case wanted.Kind == fault.Backend && !c.local.HasRunningEdge():
-		err = errors.New("all edges have stopped, so nothing calls a backend")
-	case wanted.Kind == fault.Backend:
-		c.backends.Add(wanted, 0, false)
-	default:
-		return fmt.Errorf("fault %q: a cluster in one process has only backend, calls, dns and endpoints faults, and outages; "+
-			"use StopLeader or StopEdge, or start separate processes with `postern cluster up`", text)
+		added, err := faults.Cluster{Admin: c.admin}.Add(ctx, wanted, 0)
+		if err != nil {
+			return faults.Active{}, fmt.Errorf("fault %q: %w", wanted, err)
+		}
+		return added.Fault, nil
+	case wanted.Kind != fault.Backend:
+		return faults.Active{}, fmt.Errorf("fault %q: a cluster in one process has only backend, calls, dns and endpoints faults, "+
+			"and outages; use StopLeader or StopEdge, or start separate processes with `postern cluster up`", wanted)
+	case !c.local.HasRunningEdge():
+		return faults.Active{}, fmt.Errorf("fault %q: all edges have stopped, so nothing calls a backend", wanted)
 	}
-	if err != nil {
-		return fmt.Errorf("fault %q: %w", text, err)
-	}
-	return nil
+	return faults.Active{ID: c.backends.Add(wanted, 0, isHeld).GetFault().GetId()}, nil
 }
 
 // FaultHits returns how many requests, calls or queries the active fault with this text has affected. A request counts before
@@ -61,16 +65,21 @@ func (c *Cluster) FaultHits(ctx context.Context, text string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
+	return c.hitsOf(ctx, wanted, func(a faults.Active) bool { return a.Fault == wanted.String() })
+}
+
+// hitsOf returns the hits of the first active fault for which isWanted returns true.
+func (c *Cluster) hitsOf(ctx context.Context, wanted fault.Fault, isWanted func(faults.Active) bool) (int, error) {
 	active, err := c.listHits(ctx)
 	if err != nil {
 		return 0, fmt.Errorf("list the faults: %w", err)
 	}
-	i := slices.IndexFunc(active, func(a faults.Active) bool { return a.Fault == wanted.String() })
+	i := slices.IndexFunc(active, isWanted)
 	switch {
 	case i < 0:
-		return 0, fmt.Errorf("fault %q is not active", text)
+		return 0, fmt.Errorf("fault %q is not active", wanted)
 	case active[i].Hits == nil || active[i].HitsIncomplete:
-		return 0, fmt.Errorf("fault %q: its hits are unknown, because it drops whole connections, or a node or an edge has stopped", text)
+		return 0, fmt.Errorf("fault %q: its hits are unknown, because it drops whole connections, or a node or an edge has stopped", wanted)
 	}
 	return int(*active[i].Hits), nil
 }

@@ -3,7 +3,6 @@ package posterntest_test
 import (
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"testing"
 
 	"github.com/posternhq/postern/posterntest"
@@ -28,20 +27,13 @@ func getWithRetries(client *http.Client, url string) error {
 
 // TestRetries runs the example of docs/guides/resilience.md.
 func TestRetries(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-	defer server.Close()
-	backend := server.URL
-
 	cluster := posterntest.Start(t)
-	url := deploy(t, cluster, backend)
-	const fault = "api shop status 503 first 2"
-	if err := cluster.AddFault(t.Context(), fault); err != nil {
-		t.Fatal(err)
-	}
-	if err := getWithRetries(cluster.Client("internet"), url); err != nil {
+	api := cluster.DeployPrivate(t, definition)
+	fault := cluster.Inject(t, "api "+api.ID+" status 503 first 2")
+	if err := getWithRetries(cluster.Client(api.VPC), api.URL+"/pets"); err != nil {
 		t.Error(err)
 	}
-	if hits, err := cluster.FaultHits(t.Context(), fault); hits != 2 {
-		t.Errorf("got %d hits, want 2: %v", hits, err)
+	if hits := fault.Hits(); hits != 2 {
+		t.Errorf("got %d hits, want 2", hits)
 	}
 }

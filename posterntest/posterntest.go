@@ -1,8 +1,9 @@
 // Package posterntest runs a whole Postern cluster inside a Go test process. It uses free ports on this
 // machine and needs no installation. A Cluster is safe for concurrent use.
 //
-// A resilience test can inject faults (AddFault), stop the leader or an edge (StopLeader, StopEdge), and move the DNS
-// clock (AdvanceDNS). These methods affect all accounts, so such a test needs a cluster of its own.
+// Parallel tests can share a cluster. Each test deploys its API (Deploy, DeployPrivate), and injects faults into its own
+// requests (Inject). A test needs a cluster of its own to inject other faults, to clear all faults (ClearFaults), to stop the
+// leader or an edge (StopLeader, StopEdge), or to move the DNS clock (AdvanceDNS).
 //
 // A method that takes a context returns when the context ends. It also fails if the cluster's node does not respond
 // for 10 seconds.
@@ -14,6 +15,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -27,6 +29,7 @@ import (
 	"github.com/posternhq/postern/deploy/local"
 	"github.com/posternhq/postern/internal/channel"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/internal/vpc/vpcclient"
 	"github.com/posternhq/postern/internal/watchdog"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
@@ -39,11 +42,13 @@ type Cluster struct {
 	Addresses local.Addresses
 
 	accounts atomic.Int64
+	isClosed atomic.Bool
 	roots    *x509.CertPool
 	local    *local.Cluster
 	conn     *watchdog.Conn
 	admin    adminv1.AdminClient
 	backends *fault.Local
+	injected injectedFaults
 	// close stops the cluster on its first call, and returns the same result on every call.
 	close func() error
 }
@@ -113,6 +118,7 @@ func (o Options) New() (*Cluster, error) {
 	c := &Cluster{Addresses: cluster.Addresses(), roots: x509.NewCertPool(), local: cluster, backends: backends}
 	c.URL = "http://" + c.Addresses.API
 	c.close = sync.OnceValue(func() error {
+		c.isClosed.Store(true)
 		var err error
 		if c.conn != nil {
 			err = c.conn.Close()
@@ -150,10 +156,14 @@ func (c *Cluster) Close() error { return c.close() }
 func (c *Cluster) Account() string { return fmt.Sprintf("%012d", 200_000_000_000+c.accounts.Add(1)) }
 
 // Client returns an HTTP client whose requests come from the VPC with the given ID. If vpc is "internet",
-// they come from outside all VPCs.
+// they come from outside all VPCs. If a name does not resolve, the client's error wraps a *net.DNSError.
 func (c *Cluster) Client(vpc string) *http.Client {
 	return &http.Client{Transport: &http.Transport{
 		Proxy:           http.ProxyURL(&url.URL{Scheme: "http", User: url.User(vpc), Host: c.Addresses.Proxy}),
 		TLSClientConfig: &tls.Config{RootCAs: c.roots},
+		OnProxyConnectResponse: func(_ context.Context, _ *url.URL, connect *http.Request, response *http.Response) error {
+			host, _, _ := net.SplitHostPort(connect.Host)
+			return vpcclient.LookupError(host, response)
+		},
 	}}
 }

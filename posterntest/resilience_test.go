@@ -8,10 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/credentials"
-	"github.com/aws/aws-sdk-go-v2/service/apigateway"
-
 	"github.com/posternhq/postern/posterntest"
 	"github.com/posternhq/postern/test/poll"
 )
@@ -26,19 +22,8 @@ func must(t *testing.T, err error) {
 // deploy creates an API that forwards to a backend, and returns the URL of its method.
 func deploy(t *testing.T, cluster *posterntest.Cluster, backend string) string {
 	t.Helper()
-	client := apigateway.New(apigateway.Options{
-		BaseEndpoint: &cluster.URL,
-		Region:       "us-west-2",
-		Credentials:  credentials.NewStaticCredentialsProvider(cluster.Account(), "test", ""),
-	})
-	body := fmt.Appendf(nil, `{"openapi": "3.0.1", "info": {"title": "shop"}, "paths": {"/pets": {"get": {
-		"x-amazon-apigateway-integration": {"type": "http_proxy", "httpMethod": "GET", "uri": %q}}}}}`, backend)
-	api, err := client.ImportRestApi(t.Context(), &apigateway.ImportRestApiInput{Body: body})
-	must(t, err)
-	_, err = client.CreateDeployment(t.Context(), &apigateway.CreateDeploymentInput{RestApiId: api.Id, StageName: aws.String("test")})
-	must(t, err)
-	must(t, cluster.Wait(t.Context()))
-	return "https://" + *api.Id + ".execute-api.us-west-2.amazonaws.com/test/pets"
+	return cluster.Deploy(t, fmt.Sprintf(`{"openapi": "3.0.1", "info": {"title": "shop"}, "paths": {"/pets": {"get": {
+		"x-amazon-apigateway-integration": {"type": "http_proxy", "httpMethod": "GET", "uri": %q}}}}}`, backend)).URL + "/pets"
 }
 
 // get sends a request on a new connection. It returns the status and the edge's name, or 0 if there is no response.

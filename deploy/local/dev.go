@@ -113,6 +113,8 @@ type Addresses = setup.Addresses
 
 // Cluster is a cluster in one process.
 type Cluster struct {
+	// open holds the listeners and connections that Run closes when it returns.
+	open      listeners
 	cfg       Config
 	addresses Addresses
 	temporary bool
@@ -148,10 +150,9 @@ func New(cfg Config) (_ *Cluster, err error) {
 	cfg.Edges = cmp.Or(cfg.Edges, 1)
 	c := &Cluster{cfg: cfg, ready: make(chan struct{}), registry: prometheus.NewRegistry()}
 	c.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	var open listeners
 	defer func() {
 		if err != nil {
-			open.close()
+			c.open.close()
 			err = errors.Join(err, c.closeData())
 		}
 	}()
@@ -170,11 +171,11 @@ func New(cfg Config) (_ *Cluster, err error) {
 		return nil, err
 	}
 	c.addresses.CA = filepath.Join(c.addresses.Data, "ca.pem")
-	steps := []func(*listeners) error{
+	steps := []func() error{
 		c.assembleNodes, c.assembleEdges, c.assembleDNS, c.assembleProxy, c.assembleFunctions, c.assembleAdmin,
 	}
 	for _, assemble := range steps {
-		if err := assemble(&open); err != nil {
+		if err := assemble(); err != nil {
 			return nil, err
 		}
 	}
@@ -227,7 +228,7 @@ func edgeID(i int) string { return "edge" + strconv.Itoa(i+1) }
 
 const dnsID = "dns1"
 
-func (c *Cluster) assembleNodes(open *listeners) error {
+func (c *Cluster) assembleNodes() error {
 	var grpcListeners []net.Listener
 	var voters []cluster.Server
 	for i := range c.cfg.Nodes {
@@ -235,7 +236,7 @@ func (c *Cluster) assembleNodes(open *listeners) error {
 		if i > 0 {
 			address = ""
 		}
-		ln, err := open.listenTCP("--listen-grpc", address)
+		ln, err := c.open.listenTCP("--listen-grpc", address)
 		if err != nil {
 			return err
 		}
@@ -254,7 +255,7 @@ func (c *Cluster) assembleNodes(open *listeners) error {
 			// which clients do not use.
 			address = ""
 		}
-		api, err := open.listenTCP("--listen-api", address)
+		api, err := c.open.listenTCP("--listen-api", address)
 		if err != nil {
 			return err
 		}
@@ -287,7 +288,7 @@ func newPeers(identity *pki.Identity) *rpc.Peers {
 	return rpc.NewPeers(credentials.NewTLS(identity.ClientTLS([]pki.Role{pki.RoleServer}, "h2")))
 }
 
-func (c *Cluster) assembleEdges(open *listeners) error {
+func (c *Cluster) assembleEdges() error {
 	port := c.cfg.EdgePort
 	if port == 0 {
 		var err error
@@ -308,7 +309,7 @@ func (c *Cluster) assembleEdges(open *listeners) error {
 			return err
 		}
 		peers := newPeers(identity)
-		open.add(peers)
+		c.open.add(peers)
 		faults := c.cfg.Faults.NewEdge(edgeID(i))
 		node, err := dataplane.New(dataplane.Config{
 			ID:       edgeID(i),
@@ -333,7 +334,7 @@ func (c *Cluster) assembleEdges(open *listeners) error {
 	return nil
 }
 
-func (c *Cluster) assembleDNS(open *listeners) error {
+func (c *Cluster) assembleDNS() error {
 	identity, err := c.issueIdentity(pki.RoleDNS, dnsID)
 	if err != nil {
 		return err
@@ -369,7 +370,7 @@ func (c *Cluster) assembleDNS(open *listeners) error {
 	c.addresses.DNS = netx.FromHere(address)
 	c.addresses.Resolvers = c.dns.NamedResolvers()
 	peers := newPeers(identity)
-	open.add(peers)
+	c.open.add(peers)
 	c.dnsReceiver, err = dnsreceive.New(dnsreceive.Config{
 		ID: dnsID, Server: c.dns, Dir: filepath.Join(c.addresses.Data, "dns"), Seal: seal, Servers: c.addresses.GRPC,
 		Dial:         peers.Conn,
@@ -381,13 +382,13 @@ func (c *Cluster) assembleDNS(open *listeners) error {
 	return err
 }
 
-func (c *Cluster) assembleProxy(open *listeners) error {
+func (c *Cluster) assembleProxy() error {
 	// Connect over the network, since waiting for the edges needs a streaming call.
 	conn, err := localConn(c.addresses.API)
 	if err != nil {
 		return err
 	}
-	open.add(conn)
+	c.open.add(conn)
 	placer := &vpcclient.Placer{Admin: adminv1.NewAdminClient(conn)}
 	c.flows = flow.NewReporter(placer.Admin)
 	address := cmp.Or(c.cfg.Proxy, "127.0.0.1:0")
@@ -405,7 +406,7 @@ func (c *Cluster) assembleProxy(open *listeners) error {
 
 // assembleFunctions prepares the runner for deployed functions. Anyone who can reach the API can deploy a
 // function, so functions run only if the API is reachable from this machine alone.
-func (c *Cluster) assembleFunctions(open *listeners) error {
+func (c *Cluster) assembleFunctions() error {
 	if c.cfg.Open {
 		return nil
 	}
@@ -413,8 +414,8 @@ func (c *Cluster) assembleFunctions(open *listeners) error {
 	if err != nil {
 		return err
 	}
-	open.add(conn)
-	ln, err := open.listenTCP("--ports auto", "")
+	c.open.add(conn)
+	ln, err := c.open.listenTCP("--ports auto", "")
 	if err != nil {
 		return err
 	}
@@ -429,8 +430,8 @@ func (c *Cluster) assembleFunctions(open *listeners) error {
 	return nil
 }
 
-func (c *Cluster) assembleAdmin(open *listeners) error {
-	ln, err := open.listenTCP("--listen-admin", c.cfg.Admin)
+func (c *Cluster) assembleAdmin() error {
+	ln, err := c.open.listenTCP("--listen-admin", c.cfg.Admin)
 	if err != nil {
 		return err
 	}
@@ -474,7 +475,10 @@ func (c *Cluster) checkRolesReady() error {
 // Run runs all roles until ctx ends. The edges stop first, because their requests in flight may need everything else.
 // The nodes stop last, so that no role runs with a partly stopped control plane.
 func (c *Cluster) Run(ctx context.Context) (err error) {
-	defer func() { err = errors.Join(err, c.closeData()) }()
+	defer func() {
+		c.open.close()
+		err = errors.Join(err, c.closeData())
+	}()
 	inner, stopNodes := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopNodes()
 	var nodes errgroup.Group

@@ -39,28 +39,59 @@ func pytest(t *testing.T) string {
 	return ""
 }
 
-// The guide's test passes, and passes again on its cluster after a reset. It then fails if its client calls nothing.
 func TestPytestFixture(t *testing.T) {
-	const again = `
-def test_after_resets(cluster, monkeypatch):
-    for _ in range(2):
-        test_retries(cluster)
-        assert urllib3.PoolManager().request("POST", f"http://{cluster['api']}/_postern/reset").status == 200
-    monkeypatch.setattr(urllib3.ProxyManager, "request", lambda *arguments: urllib3.HTTPResponse(status=200))
-    with pytest.raises(AssertionError, match="0 == 2"):
-        test_retries(cluster)
-`
-	printed := runFixture(t, "cat >>test_shop.py <<'END'"+again+"END\n"+pytest(t), "python", "test_shop.py")
-	if !strings.Contains(printed, "2 passed") {
+	if printed := runFixture(t, pytest(t), "python", "test_shop.py"); !strings.Contains(printed, "1 passed") {
 		t.Errorf("the page's test did not run:\n%s", printed)
 	}
 }
 
+// Eight tests run at once on one cluster. Only the test whose client calls nothing fails, and no fault remains.
+func TestParallelPytestFixtures(t *testing.T) {
+	const together = `
+@pytest.mark.parametrize("worker", range(8))
+def test_together(cluster, shop, fault, worker, monkeypatch):
+    import glob, time
+    def meet(place):
+        open(f"{place}.{worker}", "w").close()
+        while len(glob.glob(f"{place}.*")) < 8:
+            time.sleep(0.02)
+    add, hits = fault.add, fault.hits
+    monkeypatch.setattr(fault, "add", lambda effect: (add(effect), meet("added")))
+    monkeypatch.setattr(fault, "hits", lambda: (meet("called"), hits())[1])
+    if worker == 7:
+        monkeypatch.setattr(urllib3.ProxyManager, "request", lambda *_, **__: urllib3.HTTPResponse(status=200))
+    test_retries(cluster, shop, fault)
+`
+	printed := runFixture(t, "cat >>test_shop.py <<'END'"+together+"END\n"+`
+		export POSTERN_CLUSTER_DIR=$PWD/cluster READY_FILE=$PWD/ready.json
+		trap 'postern cluster down' EXIT
+		postern cluster up --nodes 1 --ports auto --dns-profile instant --ready-file ready.json
+		for worker in 0 1 2 3 4 5 6 7
+		do `+pytest(t)+` "test_shop.py::test_together[$worker]" >printed.$worker &
+		done
+		wait
+		cat printed.*
+		postern fault list`, "python", "test_shop.py")
+	if strings.Count(printed, "1 passed") != 7 || !strings.Contains(printed, "assert 0 == 2") || !strings.Contains(printed, "no faults") {
+		t.Errorf("want 7 passes, a failure for 0 hits, and no faults:\n%s", printed)
+	}
+}
+
+// The guide's test passes. Of eight tests that run at once, only the test whose client calls nothing fails.
 func TestNodeFixture(t *testing.T) {
 	optional.Tool(t, "node")
-	printed := runFixture(t, "node --test", "js", "shop.test.mjs")
-	if !strings.Contains(printed, "pass 1") {
-		t.Errorf("the page's test did not run:\n%s", printed)
+	const together = `
+test("together", { concurrency: true }, (group) => Promise.all([0, 1, 2, 3, 4, 5, 6, 7].map((i) => group.test("of " + i, async (t) => {
+  const fault = await addFault(t, "status 503 first 2");
+  if (i < 7) assert.equal(await pets(fault.headers, 2), 200);
+  assert.equal(await fault.hits(), 2);
+}))));
+`
+	printed := runFixture(t, "node --test\ncat >>shop.test.mjs <<'END'"+together+"END\n! node --test", "js", "shop.test.mjs")
+	for _, want := range []string{"pass 1\n", "pass 8\n", "0 !== 2"} {
+		if !strings.Contains(printed, want) {
+			t.Errorf("the output lacks %q:\n%s", want, printed)
+		}
 	}
 }
 

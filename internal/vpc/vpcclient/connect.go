@@ -118,6 +118,9 @@ func (httpConnect) writeFailure(w io.Writer, err error) {
 	case failTimeout:
 		status = http.StatusGatewayTimeout
 	}
+	if cause := proxyStatus(err); cause != "" {
+		more += proxyStatusHeader + ": " + cause + "\r\n"
+	}
 	text := err.Error() + "\n"
 	fmt.Fprintf(w, "HTTP/1.1 %d %s\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: %d\r\n%sConnection: close\r\n\r\n%s",
 		status, reasonPhrase(status, err), len(text), more, text)

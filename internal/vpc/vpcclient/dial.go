@@ -188,15 +188,15 @@ func (p *Proxy) lookupHost(ctx context.Context, place Placement, host string) ([
 	}
 	// The trailing dot disables the search list of this host.
 	addrs, err := r.LookupNetIP(ctx, "ip4", strings.TrimSuffix(host, ".")+".")
-	if err != nil {
-		if dns, ok := errors.AsType[*net.DNSError](err); ok && !dns.IsNotFound {
-			reason := dns.Err
-			// This is package net's message for every other response code.
-			if reason == "server misbehaving" {
-				reason = "the resolver refused the query or failed"
-			}
-			return nil, newFailure(failUnreachable, "resolve %s by %s: %s", host, place.Resolver, reason)
+	if dns, ok := errors.AsType[*net.DNSError](err); ok && !dns.IsNotFound {
+		reason := dns.Err
+		// This is package net's message for every other response code.
+		if reason == "server misbehaving" {
+			reason = "the resolver refused the query or failed"
 		}
+		return nil, lookupFailure{newFailure(failUnreachable, "resolve %s by %s: %s", host, place.Resolver, reason), dns.IsTimeout}
+	}
+	if err != nil {
 		return nil, newFailure(failNoName, "resolve %s by %s: no such host", host, place.Resolver)
 	}
 	return addrs, nil
