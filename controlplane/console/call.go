@@ -71,11 +71,13 @@ type outcome struct {
 	Command string
 	Status  string
 	// Class is how the request has ended, and Masked is true if the status hides an error.
-	Class   requestclass.Class
-	Masked  bool
-	Took    string
-	Headers []string
-	Body    string
+	Class  requestclass.Class
+	Masked bool
+	// IsInjected is true if a fault has replaced the response at the edge.
+	IsInjected bool
+	Took       string
+	Headers    []string
+	Body       string
 	// Version is the version of the configuration that handled the call.
 	Version string
 	// Refused is set if an edge refused the call and can explain why.
@@ -89,8 +91,8 @@ type outcome struct {
 // OK reports whether the request has succeeded. A redirect is neither a success nor an error.
 func (o outcome) OK() bool { return o.Class == requestclass.Served }
 
-// Broken reports whether the edge or the backend has failed.
-func (o outcome) Broken() bool { return o.Class == requestclass.Failed }
+// Broken reports whether the integration has failed.
+func (o outcome) Broken() bool { return o.Class == requestclass.Failed && !o.IsInjected }
 
 const (
 	// callPatience is the timeout of a call. It is longer than the timeout of an integration.
@@ -236,6 +238,7 @@ func (v *visit) send(o *outcome, request *http.Request) (decision string) {
 func (o *outcome) read(answer *http.Response) {
 	report, _ := requestclass.OfResponse(answer.StatusCode, answer.Header)
 	o.Class = report.Class
+	o.IsInjected = report.IsInjected
 	o.Masked = report.Class.IsMaskedBy(answer.StatusCode)
 	body, err := io.ReadAll(io.LimitReader(answer.Body, maxAnswer+1))
 	if len(body) > maxAnswer {

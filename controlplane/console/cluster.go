@@ -17,7 +17,7 @@ import (
 )
 
 // inForce is an active fault that the user can clear.
-type inForce struct{ ID, Text, Left string }
+type inForce struct{ ID, Text, Left, Hits string }
 
 // overview is the page of the cluster.
 type overview struct {
@@ -66,13 +66,15 @@ func (o offer) On(leader string) string {
 	return strings.Join(words, " ")
 }
 
-// dnsOffers apply to every cluster. processOffers apply only to a cluster that has a supervisor.
+// commonOffers apply to every cluster. processOffers apply only to a cluster that has a supervisor.
 var (
-	dnsOffers = []offer{
+	commonOffers = []offer{
 		{"A name server stops responding", "fault add dns ns2 down --for 10m"},
 		{"A name server gets changes five minutes late", "fault add dns ns3 lag 5m --for 10m"},
 		{"DNS changes never reach the name servers", "fault add dns all lost --for 1m"},
 		{"New endpoints accept connections late", "fault add endpoints all late 30s --for 10m"},
+		{"All APIs respond with 503", "fault add api all status 503 --for 1m"},
+		{"All APIs respond two seconds late", "fault add api all slow 2s --for 1m"},
 	}
 	processOffers = []offer{
 		{"The leader's links are slow", "fault add links leader followers delay 200ms --for 1m"},
@@ -109,7 +111,7 @@ func (v *visit) clusterState() (*overview, error) {
 		Cluster:        condition.Of(status),
 		Edges:          lookAt(edges, status.GetIndex()),
 		Resolvers:      lookAt(resolvers, status.GetIndex(), progress.FaultRemarks(status)...),
-		Offers:         dnsOffers,
+		Offers:         commonOffers,
 		AllProcesses:   v.r.URL.Query().Has("all"),
 	}
 	for _, f := range status.GetDns().GetFaults() {
@@ -119,12 +121,37 @@ func (v *visit) clusterState() (*overview, error) {
 		} else if ms := f.GetOutageLeftMs(); ms != 0 {
 			left = "for " + progress.For(time.Duration(ms)*time.Millisecond)
 		}
-		page.Faults = append(page.Faults, inForce{f.GetId(), fault.Words(f), left})
+		page.Faults = append(page.Faults, inForce{ID: f.GetId(), Text: fault.Words(f), Left: left})
 	}
 	if v.cfg.Supervisor != nil {
 		page.supervise(v)
 	}
+	// Without a leader, the question for the hits would delay the page.
+	if len(page.Faults) > len(page.supervised.Faults) && page.Cluster.Leader != "" {
+		page.addHitsOfRecords(v)
+	}
 	return &page, nil
+}
+
+// addHitsOfRecords adds the hits of the faults that no supervisor holds. After an error, the page shows no hits.
+func (o *overview) addHitsOfRecords(v *visit) {
+	counted, _ := v.admin.ListDnsFaults(v.ctx, &adminv1.ListDnsFaultsRequest{WithHits: true})
+	for _, f := range counted.GetFaults() {
+		if i := slices.IndexFunc(o.Faults, func(listed inForce) bool { return listed.ID == f.GetId() }); i >= 0 {
+			o.Faults[i].Hits = describeHits(f.Hits, f.GetHitsIncomplete())
+		}
+	}
+}
+
+// describeHits returns "" if the hits are not counted.
+func describeHits(hits *int64, isIncomplete bool) string {
+	switch {
+	case hits == nil:
+		return ""
+	case isIncomplete:
+		return "at least " + wording.Counted(int(*hits), "hit")
+	}
+	return wording.Counted(int(*hits), "hit")
 }
 
 // supervise adds the processes, active faults and running experiment of a local cluster to the page. It
@@ -140,7 +167,7 @@ func (o *overview) supervise(v *visit) {
 	s.parseFaults()
 	o.supervised = s
 	o.Cluster = s.describe(o.Cluster)
-	o.Offers = slices.Concat(processOffers, dnsOffers)
+	o.Offers = slices.Concat(processOffers, commonOffers)
 	records := o.Faults
 	o.Faults = nil
 	for _, f := range s.Faults {
@@ -150,7 +177,7 @@ func (o *overview) supervise(v *visit) {
 		} else if f.LeftMS > 0 {
 			left = "for " + progress.For(time.Duration(f.LeftMS)*time.Millisecond)
 		}
-		o.Faults = append(o.Faults, inForce{f.ID, f.Fault, left})
+		o.Faults = append(o.Faults, inForce{f.ID, f.Fault, left, describeHits(f.Hits, f.HitsIncomplete)})
 		// Remove duplicates from the list. The supervisor reports its own DNS faults, and the cluster's
 		// records contain the same faults.
 		records = slices.DeleteFunc(records, func(r inForce) bool { return r.Text == f.Fault })

@@ -10,6 +10,7 @@ import (
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/faults"
 	"github.com/posternhq/postern/internal/display/condition"
+	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/supervision"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
@@ -25,11 +26,14 @@ type done struct {
 // run executes the command behind a button, with the same effect as in a terminal.
 func (v *visit) run() error {
 	command := v.r.PostFormValue("command")
+	words := strings.Fields(command)
 	if text := strings.TrimSpace(v.r.PostFormValue("fault")); command == "" && text != "" {
-		command = "fault add " + text + " --for " + v.r.PostFormValue("for")
+		// The text stays one word, because a selector can contain any characters.
+		words = []string{"fault", "add", text, "--for", v.r.PostFormValue("for")}
+		command = "fault add " + quoteFault(text) + " --for " + v.r.PostFormValue("for")
 	}
 	said := done{Command: command}
-	if err := v.carryOut(strings.Fields(command), &said); err != nil {
+	if err := v.carryOut(words, &said); err != nil {
 		return err
 	}
 	if v.cfg.Supervisor != nil && !strings.HasPrefix(command, "dns ") {
@@ -40,6 +44,14 @@ func (v *visit) run() error {
 		return nil
 	}
 	return v.part(http.StatusOK, "cluster", "ran", said)
+}
+
+// quoteFault puts the text of a fault in quotes if a shell would otherwise change any of its words.
+func quoteFault(text string) string {
+	if slices.ContainsFunc(strings.Fields(text), func(word string) bool { return wording.ShellWord(word) != word }) {
+		return wording.ShellWord(text)
+	}
+	return text
 }
 
 // carryOut runs a command. A command whose goal is already reached succeeds, because a browser repeats a request whose

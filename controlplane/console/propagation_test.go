@@ -213,10 +213,15 @@ func (supervisor) DirFlag() string { return "" }
 // the supervisor are listed separately.
 func TestFaultsOfSupervisor(t *testing.T) {
 	status := supervisor(`{"members": [{"name": "n1", "state": "running", "ready": true}], "faults": [
-		{"id": "1", "fault": "dns ns2 down", "left_ms": 60000}, {"id": "2", "fault": "dns ns2 down", "renewed": true}, {"id": "3", "fault": "links edge1 n1 blackhole"}]}`)
+		{"id": "1", "fault": "dns ns2 down", "left_ms": 60000, "hits": 2}, {"id": "2", "fault": "dns ns2 down", "renewed": true}, {"id": "3", "fault": "links edge1 n1 blackhole"}]}`)
 	o := overview{Faults: []inForce{{ID: "dns-down@ns2", Text: "dns ns2 down"}, {ID: "dns-lag@ns3", Text: "dns ns3 lag 5m", Left: "until it is cleared"}}}
 	o.supervise(&visit{Console: New(Config{Supervisor: status})})
-	want := []inForce{{"1", "dns ns2 down", "for 1m0s"}, {"2", "dns ns2 down", "while its command runs"}, {"3", "links edge1 n1 blackhole", "until it is cleared"}, {"dns-lag@ns3", "dns ns3 lag 5m", "until it is cleared"}}
+	want := []inForce{
+		{"1", "dns ns2 down", "for 1m0s", "2 hits"},
+		{"2", "dns ns2 down", "while its command runs", ""},
+		{"3", "links edge1 n1 blackhole", "until it is cleared", ""},
+		{"dns-lag@ns3", "dns ns3 lag 5m", "until it is cleared", ""},
+	}
 	if !slices.Equal(o.Faults, want) || len(o.supervised.Members) != 1 {
 		t.Errorf("overview = %+v, want one process and the faults %+v", o, want)
 	}

@@ -39,6 +39,9 @@ type heldFault struct {
 	ID, Fault string
 	LeftMS    int64 `json:"left_ms"`
 	Renewed   bool
+	// Hits is nil if nothing counts the hits.
+	Hits           *int64
+	HitsIncomplete bool `json:"hits_incomplete"`
 
 	parsed fault.Fault
 }

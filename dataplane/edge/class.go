@@ -45,7 +45,7 @@ func (r *reporter) wantsUncached() bool { return r != nil && r.uncached }
 // addHeader adds the report to a response that is about to begin with the given status.
 func (r *reporter) addHeader(status int) {
 	q := r.request
-	report := requestclass.Report{Class: q.statuses(status).Class(), Reserves: r.edge.reservesOf(q)}
+	report := requestclass.Report{Class: q.statuses(status).Class(), IsInjected: q.injected.status != 0, Reserves: r.edge.reservesOf(q)}
 	q.out.Header()["x-postern-report"] = []string{report.String()}
 }
 

@@ -44,7 +44,8 @@ func TestErrorStatus(t *testing.T) {
 }
 
 func TestOfResponse(t *testing.T) {
-	full := Report{Failed, Reserves{StageCache: true, AuthorizerCache: true, RateLimit: new(0.5), Burst: true, QuotaLeft: new(int64(0))}}
+	reserves := Reserves{StageCache: true, AuthorizerCache: true, RateLimit: new(0.5), Burst: true, QuotaLeft: new(int64(0))}
+	full := Report{Failed, true, reserves}
 	for _, test := range []struct {
 		status   int
 		header   http.Header

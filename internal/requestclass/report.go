@@ -37,12 +37,17 @@ type Reserves struct {
 // Report is what an edge tells a client about a request.
 type Report struct {
 	Class Class
+	// IsInjected is true if the edge has sent the status of a fault.
+	IsInjected bool
 	Reserves
 }
 
 // String returns the value of Header in a response, such as "served, stage-cache, rate-limit=10".
 func (r Report) String() string {
 	text := string(r.Class)
+	if r.IsInjected {
+		text += ", injected"
+	}
 	if r.StageCache {
 		text += ", stage-cache"
 	}
@@ -88,6 +93,8 @@ func parseReport(text string) Report {
 	report := Report{Class: Class(class)}
 	for item := range strings.SplitSeq(items, ", ") {
 		switch name, value, _ := strings.Cut(item, "="); name {
+		case "injected":
+			report.IsInjected = true
 		case "stage-cache":
 			report.StageCache = true
 		case "authorizer-cache":

@@ -15,6 +15,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/apigateway"
 	"github.com/aws/aws-sdk-go-v2/service/iam"
 	"github.com/aws/aws-sdk-go-v2/service/lambda"
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/protobuf/proto"
@@ -192,4 +194,42 @@ func TestOutagesStopAWSCallsButNotTheConsole(t *testing.T) {
 	must(functions.ListFunctions(t.Context(), nil, func(o *lambda.Options) { o.AppID = outage.ExemptApp }))(t)
 	must(iam.NewFromConfig(l.aws).ListRoles(t.Context(), nil))(t)
 	l.shows("apis", "payments")
+}
+
+// The console breaks an API, shows the hits, and blames the fault instead of the integration.
+func TestAPIFaultInConsole(t *testing.T) {
+	chromium(t)
+	l := start(t)
+	b := openTab(t, "http://"+l.Addresses().API)
+	b.goTo("/console/")
+	b.press("Create the example API")
+	b.until("/pets")
+	l.settle()
+	api := look[string](b, "location.pathname")
+
+	const selecting = `api petstore /* header "X-Test=<b>a</b>  b" status 429`
+	b.goTo("/console/cluster")
+	b.fill("Another fault", selecting+kb.Enter)
+	b.until("Ran postern fault add 'api petstore /* header")
+	b.until("0 hits")
+	if listed := look[string](b, "document.querySelector('#inject td code').textContent"); listed != selecting {
+		t.Errorf("the page lists %q, want %q", listed, selecting)
+	}
+	b.do(chromedp.Click(`button[value^="fault add api all status 503"]`))
+	b.until("Ran postern fault add api all status 503")
+
+	b.goTo(api)
+	b.press("Call")
+	b.until("503 Service Unavailable")
+	b.until("A fault has injected this response")
+	if strings.Contains(b.text(), "The integration failed") {
+		t.Errorf("the page blames the integration:\n%s", b.text())
+	}
+	b.shoot("#call", "fault-call.png")
+	b.goTo("/console/")
+	b.until("1 hit, for")
+	b.goTo("/console/cluster")
+	b.until("1 hit")
+	b.shoot("#inject", "fault-list.png")
+	b.accessible("the list of faults")
 }
