@@ -13,6 +13,7 @@ import (
 
 	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/deploy/setup"
+	"github.com/posternhq/postern/posterntest"
 	"github.com/posternhq/postern/test/clusters"
 	"github.com/posternhq/postern/test/optional"
 	"github.com/posternhq/postern/test/tenant"
@@ -192,4 +193,36 @@ func TestTimedFaultsEndWithTheirSupervisor(t *testing.T) {
 	dir, _ := c.moveByBackup(t)
 	c = up(t, dir, "--nodes", "1", "--edges", "1")
 	expectLasting()
+}
+
+// `check` and `vpc why` call a stage broken only if the faults select all of its requests.
+func TestFaultOfOneRouteLeavesTheStageWorking(t *testing.T) {
+	c := posterntest.Start(t)
+	const mock = `{"get": {"responses": {"200": {}}, "x-amazon-apigateway-integration": {"type": "mock",
+		"requestTemplates": {"application/json": "{\"statusCode\": 200}"}, "responses": {"default": {"statusCode": "200"}}}}}`
+	api := c.Deploy(t, `{"openapi": "3.0.1", "info": {"title": "shop"}, "paths": {"/pets": `+mock+`, "/pets/{id}": `+mock+`}}`)
+	t.Setenv("AWS_ACCESS_KEY_ID", api.Account)
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "test")
+	expect := func(exit int, args ...string) {
+		t.Helper()
+		r, err := clusters.Run(within(t, patience), binary, append(args, "--api", c.URL)...)
+		if err != nil || r.Exit != exit {
+			t.Errorf("%v: got %+v and %v, want the exit code %d", args, r, err, exit)
+		}
+	}
+	for _, step := range []struct {
+		selector string
+		exit     int
+	}{{"GET /pets", 0}, {"/pets/1", 0}, {"/pets/{id}", 1}} {
+		c.Inject(t, "api shop "+step.selector+" status 503")
+		expect(step.exit, "check")
+		expect(step.exit, "vpc", "why", "internet", "shop/test")
+		expect(1, "vpc", "why", "internet", api.URL+"/pets")
+	}
+	for _, selector := range []string{"/pest", "POST", "/pets/1/toys", "DELETE /pets/*"} {
+		err := c.AddFault(t.Context(), "api shop/test "+selector+" down")
+		if err == nil || !strings.Contains(err.Error(), "it has GET /pets, GET /pets/{id}") {
+			t.Errorf("%s: got %v, want a list of the routes", selector, err)
+		}
+	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/diagnose/internal/distinct"
 	"github.com/posternhq/postern/controlplane/model/label"
+	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/model/routing"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dataplane/policy"
@@ -121,7 +122,7 @@ func (s *Survey) readStages(a *API, routes []Route) []*Stage {
 		for _, id := range DeploymentsOf(r.GetStage()) {
 			d := s.readDeployment(a, id)
 			one.Deployments = append(one.Deployments, d)
-			one.addRequests(d.Methods)
+			one.addRequests(s.View, d.Methods)
 			one.policyText += strings.ToLower(d.GetRestApi().GetPolicy())
 		}
 		for _, d := range one.privateDomains() {
@@ -168,15 +169,15 @@ func (s *Survey) readDeployment(a *API, id string) *Deployment {
 // Key returns the verb and the resource's path by which results are listed, such as "PUT /pets/{id}".
 func (r Request) Key() string { return r.Verb + " " + r.Method.Path }
 
-func (s *Stage) addRequests(methods []DeployedMethod) {
+func (s *Stage) addRequests(v *state.View, methods []DeployedMethod) {
 	known := map[string]bool{}
 	for _, r := range s.Requests {
 		known[r.Key()] = true
 	}
 	for _, m := range methods {
 		for _, verb := range m.verbs() {
-			r := m.Example()
-			r.Verb = verb
+			r := Request{Verb: verb, Method: m.Method}
+			r.path, _ = reach.ExamplePath(v, s.API.ID, s.Name, verb, m.Path)
 			r.fillsBackendPath = m.hasVariableBackendPath()
 			if !known[r.Key()] {
 				known[r.Key()] = true

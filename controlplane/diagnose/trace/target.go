@@ -143,12 +143,20 @@ func (t *trace) defaultPath(api *statev1.Record, name string) (string, error) {
 			paths = append(paths, resource.GetPath())
 		}
 	}
+	isSelected := func(path string) bool {
+		_, isSelected := reach.ExamplePath(t.view, api.GetKey().GetId(), name, method, path)
+		return isSelected
+	}
+	if spared := slices.DeleteFunc(slices.Clone(paths), isSelected); len(spared) > 0 {
+		paths = spared
+	}
 	path := destination.DefaultPath(slices.Values(paths))
 	switch {
 	case path != "":
 		return path, nil
 	case len(paths) > 0:
-		return destination.ExamplePath(slices.Min(paths)), nil
+		path, _ = reach.ExamplePath(t.view, api.GetKey().GetId(), name, method, slices.Min(paths))
+		return path, nil
 	}
 	return "", apierr.BadRequest("the stage has no %s method: choose another method with -X", method)
 }

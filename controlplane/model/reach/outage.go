@@ -1,9 +1,12 @@
 package reach
 
 import (
+	"net/http"
 	"slices"
+	"strconv"
 
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/dataplane/route/destination"
 	"github.com/posternhq/postern/internal/outage"
 	"github.com/posternhq/postern/internal/vpc/topology"
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
@@ -74,4 +77,17 @@ func FunctionOutages(v *state.View, arn string) outage.List {
 // isDown reports whether a total outage affects a network interface.
 func (i Interface) isDown(v *state.View) bool {
 	return Outages(v).AtInterface(i.VPC().GetRegion(), i.zone, i.id).Total() != nil
+}
+
+// ExamplePath returns the path of a request to a resource of a stage. It prefers a path that no selector of a fault matches,
+// so that the fault of a few requests does not look like a fault of all. isSelected is true if it has found no such path.
+func ExamplePath(v *state.View, api, stage, method, resourcePath string) (path string, isSelected bool) {
+	hasSelector := func(o *outagev1.Outage) bool { return o.GetSelector() != nil }
+	for value := 1; value <= len(Outages(v))+1; value++ {
+		path := destination.FillPath(resourcePath, strconv.Itoa(value))
+		if !slices.ContainsFunc(Outages(v).OfRequest(api, stage, path, &http.Request{Method: method}), hasSelector) {
+			return path, false
+		}
+	}
+	return destination.ExamplePath(resourcePath), true
 }

@@ -87,6 +87,9 @@ func DefaultPath(paths iter.Seq[string]) (shortest string) {
 var pathParameter = pattern.Lazy(`\{[^}]*\}`)
 
 // ExamplePath returns the path of a resource, with the value 1 for each parameter.
-func ExamplePath(resourcePath string) string {
-	return pathParameter().ReplaceAllString(resourcePath, "1")
+func ExamplePath(resourcePath string) string { return FillPath(resourcePath, "1") }
+
+// FillPath returns the path of a resource, with the same value for each parameter.
+func FillPath(resourcePath, value string) string {
+	return pathParameter().ReplaceAllLiteralString(resourcePath, value)
 }
