@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/controlplane/apifile"
 	"github.com/posternhq/postern/internal/file/document"
 )
 
@@ -105,7 +106,7 @@ func endpointOf(s *site, p project) object {
 	return object{"VpcEndpointId": s.endpoint, "Tags": p.comment, "PolicyDocument": p.policy(ofVPCEndpoint)}
 }
 
-// fileKinds has a row for each of containers, and for a plain policy of each kind that --kind accepts.
+// fileKinds has a row for each of apifile.Containers, and for a plain policy of each kind that --kind accepts.
 var fileKinds = map[string]fileKind{
 	"plain private":  plainFile(ofAPI, "private"),
 	"plain resource": plainFile(ofAPI, "resource"),
@@ -147,9 +148,9 @@ var fileKinds = map[string]fileKind{
 }
 
 func TestEveryKindOfFileHasARow(t *testing.T) {
-	for _, c := range containers {
-		if _, ok := fileKinds[c.name]; !ok {
-			t.Errorf("fileKinds lacks %q", c.name)
+	for _, name := range apifile.Containers() {
+		if _, ok := fileKinds[name]; !ok {
+			t.Errorf("fileKinds lacks %q", name)
 		}
 	}
 	for kind := range kinds {
@@ -279,8 +280,11 @@ func (k fileKind) tryOtherDenial(t *testing.T, s *site, what string, p project) 
 // checkContainer checks that a row's file is read by the container of the same name.
 func checkContainer(t *testing.T, name, text string) {
 	root := must(document.Parse([]byte(text), len(text)))
-	i := slices.IndexFunc(containers, func(c container) bool { return c.matches(root) })
-	if j := slices.IndexFunc(containers, func(c container) bool { return c.name == name }); i != j {
-		t.Fatalf("%s: the file is read by container %d, and not by %d", name, i, j)
+	want := name
+	if !slices.Contains(apifile.Containers(), name) {
+		want = ""
+	}
+	if got := apifile.ContainerOf(root); got != want {
+		t.Fatalf("%s: the file is read as %q", name, got)
 	}
 }

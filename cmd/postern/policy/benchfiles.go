@@ -71,7 +71,7 @@ func (f kindFlag) loadFiles(g *cli.Globals, names ...string) (files []*policyben
 		if err != nil {
 			return nil, err
 		}
-		file.Owner = loaded.owner
+		file.Owner = loaded.Owner
 		files = append(files, file)
 	}
 	return files, nil

@@ -94,8 +94,8 @@ func (c *checkCmd) check(name string, text []byte) checkJSON {
 	}
 	file, err := parsePolicy(name, text, policy.Parse)
 	doc := file.doc
-	if answer.Kind == "auto" && file.kind != "" {
-		answer.Kind = file.kind
+	if answer.Kind == "auto" && file.Kind != "" {
+		answer.Kind = file.Kind
 	}
 	if answer.Kind == "auto" {
 		// Infer only "resource" or "private" as the policy's kind, never "identity". A policy without a
@@ -117,14 +117,14 @@ func (c *checkCmd) check(name string, text []byte) checkJSON {
 	}
 	answer.Statements, answer.Size = doc.Statements(), doc.Size()
 	problems, warnings := lockout.Validate(doc, kind, "")
-	if c.Kind == "auto" && file.kind == "" && (kindFlag{}).of(doc) == policy.IdentityPolicy {
+	if c.Kind == "auto" && file.Kind == "" && (kindFlag{}).of(doc) == policy.IdentityPolicy {
 		// The other findings would advise to open the policy to everyone.
 		add("error", policy.Problem{Message: "Principal is missing in every statement; " +
 			"for the policy of a user or role, add --kind identity"})
 		return answer
 	}
 	add("error", file.withOwnLimit(kind, problems)...)
-	if file.isOfDomain {
+	if file.IsOfDomain {
 		// These warnings assume the ARNs of an API's methods.
 		warnings = slices.DeleteFunc(warnings, func(p policy.Problem) bool { return p.Class == policy.NeverMatches })
 	}

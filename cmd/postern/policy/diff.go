@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/controlplane/apifile"
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/dataplane/policy/diff"
 	"github.com/posternhq/postern/internal/evidence"
@@ -83,20 +84,20 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 		}
 		found.warn(0, found.checker.CheckPartial(options.Given))
 	}
-	var rest surroundings
+	var rest apifile.Comparison
 	if _, isKindGiven := kinds[c.Kind]; !c.OnlyPolicies {
-		rest = compareSurroundings(oldFile, newFile, isKindGiven)
+		rest = apifile.Compare(oldFile.Attachment, newFile.Attachment, isKindGiven)
 	}
 	var gate evidence.Result
 	switch domain := c.domain(oldFile, newFile); {
 	case domain != "":
 		err = selectDomain(&options, domain, oldFile, newFile)
-	case oldFile.isOfDomain || newFile.isOfDomain:
+	case oldFile.IsOfDomain || newFile.IsOfDomain:
 		err = cli.Usagef("the domain name lacks its domainNameArn; pass that ARN as --under")
 	default:
 		options.Attachment = c.attachment(g, oldFile, newFile)
 		if len(c.Authorization) == 0 {
-			options.Attachment.Authorizations = rest.authorizations
+			options.Attachment.Authorizations = rest.Authorizations
 		}
 		selectAPI(g, &options, &gate, oldFile, newFile)
 	}
@@ -112,14 +113,14 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 	switch {
 	case !c.ExitCode:
 		return nil
-	case len(rest.access) > 0:
+	case len(rest.Access) > 0:
 		cli.Fprintln(g.Stderr, onlyPolicies)
 		return cli.ExitCouldNot
 	case result.Verdict != diff.Equal:
 		doc := cmp.Or(old, changed)
 		advise(g, options, result, c.of(doc) != policy.IdentityPolicy && !doc.IsTrust())
 		return cli.ExitCouldNot
-	case len(rest.doubts) > 0:
+	case len(rest.Doubts) > 0:
 		cli.Fprintln(g.Stderr, onlyPolicies)
 		return cli.ExitUnknown
 	}
@@ -132,7 +133,7 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 
 // domain returns the ARN of the private domain name that the policies belong to, or an empty string if there is none.
 func (c *diffCmd) domain(old, changed policyFile) string {
-	if stated := cmp.Or(old.domain, changed.domain); stated != "" {
+	if stated := cmp.Or(old.Domain, changed.Domain); stated != "" {
 		return stated
 	}
 	doc := cmp.Or(old.doc, changed.doc)
@@ -142,16 +143,16 @@ func (c *diffCmd) domain(old, changed policyFile) string {
 	if kind := c.orThatOf(old).orThatOf(changed).of(doc); kind == policy.EndpointPolicy || kind == policy.IdentityPolicy {
 		return ""
 	}
-	return domainOf(c.Under)
+	return apifile.DomainOf(c.Under)
 }
 
 // selectDomain limits a comparison to the only resource for which edges evaluate the policy of a private domain name.
 func selectDomain(o *diff.Options, domain string, old, changed policyFile) error {
-	if old.describe != nil || changed.describe != nil || changed.domain != "" && changed.domain != domain {
+	if old.DescribesAPI() || changed.DescribesAPI() || changed.Domain != "" && changed.Domain != domain {
 		return fmt.Errorf("the files do not both belong to the domain name %s; to compare only their policies, save each as a file", domain)
 	}
 	o.Given = cmp.Or(o.Given, &policy.Query{})
-	if !strings.HasPrefix(domain, cmp.Or(domainOf(o.Under), o.Under)) || cmp.Or(o.Given.Resource, domain) != domain {
+	if !strings.HasPrefix(domain, cmp.Or(apifile.DomainOf(o.Under), o.Under)) || cmp.Or(o.Given.Resource, domain) != domain {
 		return cli.Usagef("the policy of a domain name decides only requests for %s, "+
 			"so name no other resource with --under or --context", domain)
 	}
@@ -184,7 +185,7 @@ func namesResource(o diff.Options) bool {
 // because the requests to a private API are a part of all requests.
 func (c *diffCmd) attachment(g *cli.Globals, old, changed policyFile) *diff.Attachment {
 	kind, isStated := kinds[c.orThatOf(old).orThatOf(changed).Kind]
-	if old.kind != "" && changed.kind != "" && old.kind != changed.kind {
+	if old.Kind != "" && changed.Kind != "" && old.Kind != changed.Kind {
 		kind, isStated = kinds[c.Kind]
 	}
 	if !isStated && (old.doc == nil) != (changed.doc == nil) {
@@ -207,7 +208,7 @@ func (c *diffCmd) attachment(g *cli.Globals, old, changed policyFile) *diff.Atta
 func (c *diffCmd) loadSide(g *cli.Globals, name string) (policyFile, error) {
 	file, err := loadFile(g, name)
 	switch {
-	case errors.Is(err, errNoPolicy):
+	case errors.Is(err, apifile.ErrNoPolicy):
 		return file, nil
 	case err != nil || file.doc == nil:
 		return file, err

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/controlplane/apifile"
 	"github.com/posternhq/postern/controlplane/service/apigateway/difference"
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/dataplane/policy/diff"
@@ -26,21 +27,21 @@ type diffAnswer struct {
 	policies diff.Result
 }
 
-func newDiffAnswer(policies diff.Result, subject string, rest surroundings) diffAnswer {
-	a := diffAnswer{Result: policies, Access: rest.access, Doubts: rest.doubts, policies: policies}
+func newDiffAnswer(policies diff.Result, subject string, rest apifile.Comparison) diffAnswer {
+	a := diffAnswer{Result: policies, Access: rest.Access, Doubts: rest.Doubts, policies: policies}
 	switch {
-	case len(rest.access) > 0:
+	case len(rest.Access) > 0:
 		a.Verdict = diff.Different
 	case a.Verdict != diff.Equal:
-	case len(rest.doubts) > 0:
+	case len(rest.Doubts) > 0:
 		a.Verdict = diff.Unknown
-		a.Reason = "the policies are equal, but the rest of the files may admit other callers. " + strings.Join(rest.doubts, " ")
+		a.Reason = "the policies are equal, but the rest of the files may admit other callers. " + strings.Join(rest.Doubts, " ")
 	default:
 		a.Compared = "Only the policies were compared, as " + subject + "."
-		if len(rest.compared) > 0 {
-			a.Compared += " The files also agree on " + strings.Join(rest.compared, " and ") + "."
+		if len(rest.Compared) > 0 {
+			a.Compared += " The files also agree on " + strings.Join(rest.Compared, " and ") + "."
 		}
-		if len(rest.authorizations) > 0 {
+		if len(rest.Authorizations) > 0 {
 			a.Compared += " If a template adds another authorization, as SAM's DefaultAuthorizer does, name it with --authorization."
 		}
 	}

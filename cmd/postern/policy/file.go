@@ -2,12 +2,33 @@ package policy
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/controlplane/apifile"
 	"github.com/posternhq/postern/dataplane/policy"
 )
+
+// policyFile is a parsed policy. doc is nil if the file is empty.
+type policyFile struct {
+	doc *policy.Document
+	apifile.Attachment
+}
+
+// parsePolicy parses the policy in a file's text.
+func parsePolicy(name string, text []byte, parse func([]byte) (*policy.Document, error)) (policyFile, error) {
+	found, err := apifile.Find(text)
+	if err != nil {
+		return policyFile{Attachment: found.Attachment}, fmt.Errorf("%s: %w", name, err)
+	}
+	doc, err := parse(found.JSON)
+	if err != nil {
+		err = cmp.Or(cli.PolicyFile.Check(name, text), fmt.Errorf("%s: %w", name, err))
+	}
+	return policyFile{doc: doc, Attachment: found.Attachment}, err
+}
 
 // kindFlag says what a policy is attached to.
 type kindFlag struct {
@@ -37,7 +58,7 @@ func (f kindFlag) of(doc *policy.Document) policy.Kind {
 // orThatOf returns the kind that a file states, unless the flag is set.
 func (f kindFlag) orThatOf(file policyFile) kindFlag {
 	if _, isSet := kinds[f.Kind]; !isSet {
-		f.Kind = file.kind
+		f.Kind = file.Kind
 	}
 	return f
 }
@@ -122,7 +143,7 @@ func (f kindFlag) savable(name string, file policyFile) error {
 
 // maxSize returns the size limit of the file's policy.
 func (f policyFile) maxSize(kind policy.Kind) int {
-	if f.isOfRole && kind == policy.IdentityPolicy {
+	if f.IsOfRole && kind == policy.IdentityPolicy {
 		return policy.MaxRoleInlinePolicies
 	}
 	return kind.MaxSize()

@@ -140,7 +140,7 @@ func (p project) definition(endpoints []string) object {
 				}),
 			},
 		}},
-		policyExtension: json.RawMessage(p.policy(ofAPI)),
+		"x-amazon-apigateway-policy": json.RawMessage(p.policy(ofAPI)),
 	}
 	if p.spellsOutDefaults {
 		root["x-amazon-apigateway-api-key-source"] = "HEADER"

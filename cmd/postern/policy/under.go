@@ -7,7 +7,6 @@ import (
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/dataplane/policy/diff"
 	"github.com/posternhq/postern/internal/evidence"
-	"github.com/posternhq/postern/internal/pattern"
 )
 
 const apiIDLength = 10
@@ -53,16 +52,4 @@ func requireRequests(result *evidence.Result, under string, old, changed *policy
 func isShownToApply(doc *policy.Document, o diff.Options) bool {
 	r, err := diff.Compare(nil, doc, o)
 	return err == nil && (r.NewlyAllowed != nil || r.NewlyExplicit != nil)
-}
-
-var domainARN = pattern.Lazy(`^(arn:[a-z-]+):(?:apigateway|execute-api):([a-z0-9-]+:\d+:/domainnames/[^/+]+\+\w+)/?$`)
-
-// domainOf returns the ARN for which edges evaluate the policy of a private domain name. The argument is that ARN, or the one
-// that API Gateway reports for the name. For any other text, the result is empty.
-func domainOf(arn string) string {
-	match := domainARN().FindStringSubmatch(arn)
-	if match == nil {
-		return ""
-	}
-	return match[1] + ":execute-api:" + match[2]
 }

@@ -1,15 +1,13 @@
-package policy
+package apifile
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/url"
 	"strings"
 
-	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/dataplane/policy"
 	"github.com/posternhq/postern/internal/file/document"
 	"github.com/posternhq/postern/internal/pattern"
@@ -35,42 +33,40 @@ var expressionInList = pattern.Lazy(`([\[,]\s*)(\$\{[^{}\n]*\})`)
 
 var yamlStart = pattern.Lazy(`(?m)^(Statement|openapi|swagger|provider|resourcePolicy|x-amazon-apigateway-policy):`)
 
-var errNoPolicy = errors.New("the API or domain name has no resource policy")
+// ErrNoPolicy means that a file describes a resource that has no policy.
+var ErrNoPolicy = errors.New("the API or domain name has no resource policy")
 
-// attachment is what a file says about the place of its policy. Its fields are empty if the file does not say.
-type attachment struct {
-	// kind is a value of --kind.
-	kind string
-	// owner is the ID of the API whose resource policy this is.
-	owner string
-	// isOfRole is true for an inline policy of a role, which may be longer than a managed policy.
-	isOfRole bool
-	// isQuoted is true if the whole file is a policy in the quoting in which AWS returns it.
-	isQuoted bool
-	// isOfDomain is true for the policy of a private domain name, and domain is the ARN for which an edge evaluates that policy.
-	isOfDomain bool
-	domain     string
+// Attachment is what a file says about the place of its policy. Its fields are empty if the file does not say.
+type Attachment struct {
+	// Kind is a value of --kind.
+	Kind string
+	// Owner is the ID of the API whose resource policy this is.
+	Owner string
+	// IsOfRole is true for an inline policy of a role, which may be longer than a managed policy.
+	IsOfRole bool
+	// IsQuoted is true if the whole file is a policy in the quoting in which AWS returns it.
+	IsQuoted bool
+	// IsOfDomain is true for the policy of a private domain name, and Domain is the ARN for which an edge evaluates that policy.
+	IsOfDomain bool
+	Domain     string
 	// describe reads the rest of a file that describes a whole API. It is nil for any other file.
 	describe func() description
 }
 
-// policyText is the JSON of a policy.
-type policyText struct {
-	json []byte
-	attachment
+// DescribesAPI reports whether the file describes a whole API.
+func (a Attachment) DescribesAPI() bool { return a.describe != nil }
+
+// Policy is the JSON of a policy.
+type Policy struct {
+	JSON []byte
+	Attachment
 }
 
-// policyFile is a parsed policy. doc is nil if the file is empty.
-type policyFile struct {
-	doc *policy.Document
-	attachment
-}
-
-// findPolicy finds the policy in a file, which may be JSON, quoted JSON, YAML, or a document that contains it. It returns any
+// Find finds the policy in a file, which may be JSON, quoted JSON, YAML, or a document that contains it. It returns any
 // other text unchanged, so that the policy's parser says what is wrong.
-func findPolicy(text []byte) (policyText, error) {
+func Find(text []byte) (Policy, error) {
 	if _, err := policy.ParseGeneral(text); err == nil {
-		return policyText{json: text}, nil
+		return Policy{JSON: text}, nil
 	}
 	plain, err := policy.Unwrap(string(text))
 	isQuoted := err == nil && plain != string(bytes.TrimSpace(text))
@@ -79,7 +75,7 @@ func findPolicy(text []byte) (policyText, error) {
 	}
 	// The limit on the size also limits what aliases may add.
 	root, syntaxErr := document.Parse(text, len(text))
-	if found, err := findInContainer(root); found.json != nil || err != nil {
+	if found, err := findInContainer(root); found.JSON != nil || err != nil {
 		return found, err
 	}
 	// Regular expressions are slow, and the start of a file shows its format.
@@ -88,23 +84,23 @@ func findPolicy(text []byte) (policyText, error) {
 	isJSON := bytes.HasPrefix(start, []byte("{"))
 	switch {
 	case isJSON && !json.Valid(text) && unquotedExpression().Match(start):
-		return policyText{}, errors.New("this is a Terraform template, not a policy: " + fromTerraform)
+		return Policy{}, errors.New("this is a Terraform template, not a policy: " + fromTerraform)
 	case root.Get("Statement") != nil:
 		found, err := embeddedPolicy(root)
 		if isJSON {
 			found = text
 		}
-		return policyText{json: found, attachment: attachment{isQuoted: isQuoted}}, err
+		return Policy{JSON: found, Attachment: Attachment{IsQuoted: isQuoted}}, err
 	case root.Get("Resources") != nil:
-		return policyText{}, errors.New("this is a CloudFormation template, not a policy: " + fromTemplate)
+		return Policy{}, errors.New("this is a CloudFormation template, not a policy: " + fromTemplate)
 	case root.Get("format_version") != nil && root.Get("terraform_version") != nil:
-		return policyText{}, errors.New("this is a Terraform plan or state, not a policy: " + fromPlan)
+		return Policy{}, errors.New("this is a Terraform plan or state, not a policy: " + fromPlan)
 	case hclStart().Match(start):
-		return policyText{}, errors.New("this is Terraform's HCL, not a policy: " + fromTerraform)
+		return Policy{}, errors.New("this is Terraform's HCL, not a policy: " + fromTerraform)
 	case syntaxErr != nil && (yamlStart().Match(start) || errors.Is(syntaxErr, document.ErrAliasesTooLarge)):
-		return policyText{}, withExpression(syntaxErr, text)
+		return Policy{}, withExpression(syntaxErr, text)
 	}
-	return policyText{json: text}, nil
+	return Policy{JSON: text}, nil
 }
 
 // withExpression adds the cause to a syntax error that disappears if the expressions in lists are quoted.
@@ -136,15 +132,14 @@ func embeddedPolicy(v *document.Value) ([]byte, error) {
 	return []byte(plain), err
 }
 
-// parsePolicy parses the policy in a file's text.
-func parsePolicy(name string, text []byte, parse func([]byte) (*policy.Document, error)) (policyFile, error) {
-	found, err := findPolicy(text)
-	if err != nil {
-		return policyFile{attachment: found.attachment}, fmt.Errorf("%s: %w", name, err)
+var domainARN = pattern.Lazy(`^(arn:[a-z-]+):(?:apigateway|execute-api):([a-z0-9-]+:\d+:/domainnames/[^/+]+\+\w+)/?$`)
+
+// DomainOf returns the ARN for which edges evaluate the policy of a private domain name. The argument is that ARN, or the one
+// that API Gateway reports for the name. For any other text, the result is empty.
+func DomainOf(arn string) string {
+	match := domainARN().FindStringSubmatch(arn)
+	if match == nil {
+		return ""
 	}
-	doc, err := parse(found.json)
-	if err != nil {
-		err = cmp.Or(cli.PolicyFile.Check(name, text), fmt.Errorf("%s: %w", name, err))
-	}
-	return policyFile{doc: doc, attachment: found.attachment}, err
+	return match[1] + ":execute-api:" + match[2]
 }

@@ -1,4 +1,4 @@
-package policy
+package apifile
 
 import (
 	"cmp"
@@ -48,10 +48,10 @@ func overriddenProperties(root *document.Value) (properties *document.Value) {
 }
 
 // findInServerless completes a list of statements as the Serverless Framework does.
-func findInServerless(root *document.Value) (policyText, error) {
+func findInServerless(root *document.Value) (Policy, error) {
 	statements := serverlessStatements(root)
 	if statements == nil {
-		return policyText{}, errors.New("this Serverless configuration has no provider.apiGateway.resourcePolicy; " +
+		return Policy{}, errors.New("this Serverless configuration has no provider.apiGateway.resourcePolicy; " +
 			"if its policy is under resources, save that policy as a file of its own, or " + fromAWS + "; " + withoutPolicy)
 	}
 	w := alignedJSON{line: 1, column: 1}
@@ -61,9 +61,9 @@ func findInServerless(root *document.Value) (policyText, error) {
 	if variable := serverlessVariable().Find(w.out); variable != nil {
 		err = fmt.Errorf("the policy has the variable %s; %s", variable, fromServerless)
 	}
-	at := attachment{kind: kindsOfAPIs[serverlessEndpointType(root)]}
+	at := Attachment{Kind: kindsOfAPIs[serverlessEndpointType(root)]}
 	if root.Get("provider") != nil || root.Get("endpointType") != nil {
 		at.describe = func() description { return describeServerless(root) }
 	}
-	return policyText{json: w.out, attachment: at}, err
+	return Policy{JSON: w.out, Attachment: at}, err
 }

@@ -1,4 +1,4 @@
-package policy
+package apifile
 
 import (
 	"fmt"
@@ -8,6 +8,20 @@ import (
 
 	"github.com/posternhq/postern/dataplane/policy"
 )
+
+const statement = `{Effect: Allow, Principal: "*", Action: "*", Resource: "*"}`
+
+func attachmentOf(t *testing.T, text string) Attachment {
+	t.Helper()
+	found, err := Find([]byte(text))
+	if err == nil {
+		_, err = policy.Parse(found.JSON)
+	}
+	if err != nil {
+		t.Fatalf("%v in\n%s", err, text)
+	}
+	return found.Attachment
+}
 
 func TestSurroundings(t *testing.T) {
 	service := func(provider, event, rest string) string {
@@ -453,13 +467,13 @@ func TestSurroundings(t *testing.T) {
 			old: definition("'Fn::If': [a, {"+iam+"}, b]", ""), changed: definition("'Fn::If': [a, {}, b]", ""), doubt: "get-export",
 		},
 	} {
-		old, changed := must(parsePolicy("old", []byte(c.old), policy.Parse)), must(parsePolicy("new", []byte(c.changed), policy.Parse))
-		got := compareSurroundings(old, changed, false)
+		old, changed := attachmentOf(t, c.old), attachmentOf(t, c.changed)
+		got := Compare(old, changed, false)
 		var access []string
-		for _, change := range got.access {
+		for _, change := range got.Access {
 			access = append(access, fmt.Sprint(change, change.Methods))
 		}
-		for _, pair := range [][2]string{{strings.Join(access, "\n"), c.access}, {strings.Join(got.doubts, "\n"), c.doubt}} {
+		for _, pair := range [][2]string{{strings.Join(access, "\n"), c.access}, {strings.Join(got.Doubts, "\n"), c.doubt}} {
 			if !strings.Contains(pair[0], pair[1]) || pair[1] == "" && pair[0] != "" {
 				t.Errorf("%s: got %q, want %q", name, pair[0], pair[1])
 			}
@@ -474,7 +488,7 @@ func TestAuthorizationsAreAssumedOnlyIfAllAreShown(t *testing.T) {
 		"x-amazon-apigateway-policy: {Statement: " + statement + "}\n"
 	const secured = definition + "security: [a: []]\n"
 	const scheme = secured + "components: {securitySchemes: {a: {type: apiKey, "
-	open := must(parsePolicy("open", []byte(definition), policy.Parse))
+	open := attachmentOf(t, definition)
 	for text, want := range map[string]int{
 		strings.Replace(definition, integration, "x-amazon-apigateway-auth: {type: AWS_IAM}", 1): 1,
 		"{id: a, endpointConfiguration: {}, policy: {Statement: " + statement + "}}":             0,
@@ -498,12 +512,12 @@ func TestAuthorizationsAreAssumedOnlyIfAllAreShown(t *testing.T) {
 		scheme + "name: A, x-amazon-apigateway-authtype: awsSigv4}}}": 1,
 		scheme + "name: x-api-key}}}":                                 1,
 	} {
-		file := must(parsePolicy("file", []byte(text), policy.Parse))
-		if got := compareSurroundings(file, file, false); len(got.authorizations) != want || len(got.doubts) > 0 {
+		file := attachmentOf(t, text)
+		if got := Compare(file, file, false); len(got.Authorizations) != want || len(got.Doubts) > 0 {
 			t.Errorf("got %+v for\n%s", got, text)
 		}
-		asOld, asNew := compareSurroundings(file, open, false), compareSurroundings(open, file, false)
-		assumed := slices.Concat(asOld.authorizations, asNew.authorizations)
+		asOld, asNew := Compare(file, open, false), Compare(open, file, false)
+		assumed := slices.Concat(asOld.Authorizations, asNew.Authorizations)
 		if want == 0 && len(assumed) > 0 {
 			t.Errorf("beside an open API, got %v for\n%s", assumed, text)
 		}

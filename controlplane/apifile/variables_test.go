@@ -1,10 +1,8 @@
-package policy
+package apifile
 
 import (
 	"strings"
 	"testing"
-
-	"github.com/posternhq/postern/dataplane/policy"
 )
 
 // serviceWithVariables has a word in upper case for each setting and value that a test replaces.
@@ -72,13 +70,13 @@ func TestEveryVariableIsFollowed(t *testing.T) {
 		"${opt:value, file(values.yml)}",
 	} {
 		for word, use := range uses {
-			write := func(value, memory string) policyFile {
+			write := func(value, memory string) Attachment {
 				text := strings.NewReplacer(word, variable, "VALUE", value, "MEMORY", memory).Replace(serviceWithVariables)
-				return must(parsePolicy("file", []byte(text), policy.Parse))
+				return attachmentOf(t, text)
 			}
-			passes := func(changed policyFile) bool {
-				got := compareSurroundings(write(use.old, "128"), changed, false)
-				return len(got.access)+len(got.doubts) == 0
+			passes := func(changed Attachment) bool {
+				got := Compare(write(use.old, "128"), changed, false)
+				return len(got.Access)+len(got.Doubts) == 0
 			}
 			if passes(write(use.changed, "128")) {
 				t.Errorf("%s: a change of %s passes", word, variable)

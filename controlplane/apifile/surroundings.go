@@ -1,4 +1,4 @@
-package policy
+package apifile
 
 import (
 	"cmp"
@@ -13,21 +13,21 @@ import (
 
 var allMethods = []string{"all methods"}
 
-// surroundings is the comparison of two files apart from their policies.
-type surroundings struct {
-	// access lists the changes of access.
-	access []difference.Access
-	// doubts contains a sentence for each part that may change access in an unknown way.
-	doubts []string
-	// compared names the settings that both files state.
-	compared []string
-	// authorizations lists the authorization types of the methods in both files. It is empty unless both show all methods.
-	authorizations []policy.Auth
+// Comparison is the comparison of two files apart from their policies.
+type Comparison struct {
+	// Access lists the changes of access.
+	Access []difference.Access
+	// Doubts contains a sentence for each part that may change access in an unknown way.
+	Doubts []string
+	// Compared names the settings that both files state.
+	Compared []string
+	// Authorizations lists the authorization types of the methods in both files. It is empty unless both show all methods.
+	Authorizations []policy.Auth
 }
 
-// compareSurroundings compares the settings of two files that each describe an API. isKindGiven is true if the user has
+// Compare compares the settings of two files that each describe an API. isKindGiven is true if the user has
 // named the kind of the API.
-func compareSurroundings(oldFile, newFile policyFile, isKindGiven bool) (s surroundings) {
+func Compare(oldFile, newFile Attachment, isKindGiven bool) (s Comparison) {
 	if oldFile.describe == nil || newFile.describe == nil {
 		return s
 	}
@@ -42,7 +42,7 @@ func compareSurroundings(oldFile, newFile policyFile, isKindGiven bool) (s surro
 		s.doubtUnread(old)
 		s.doubtUnread(changed)
 		if old.overrides != changed.overrides {
-			s.doubts = append(s.doubts, "The API's entries under resources differ, and are not compared. "+
+			s.Doubts = append(s.Doubts, "The API's entries under resources differ, and are not compared. "+
 				"If only methods or authorizers differ there, "+fromExport+".")
 		}
 		// What seems to be missing from one file may have moved into its unread part.
@@ -50,7 +50,7 @@ func compareSurroundings(oldFile, newFile policyFile, isKindGiven bool) (s surro
 			return s
 		}
 	}
-	s.access = append(s.access, difference.AccessOf(old.statedAlsoBy(changed), changed.statedAlsoBy(old))...)
+	s.Access = append(s.Access, difference.AccessOf(old.statedAlsoBy(changed), changed.statedAlsoBy(old))...)
 	if isAlike || old.namesEndpoints() && changed.namesEndpoints() {
 		s.compareCallers(old.callersByEndpoint(), changed.callersByEndpoint(), allMethods)
 	}
@@ -59,35 +59,35 @@ func compareSurroundings(oldFile, newFile policyFile, isKindGiven bool) (s surro
 		s.doubtUncompared(old.uncompared, changed.uncompared)
 	}
 	if old.hasMethods && changed.hasMethods {
-		s.compared = append(s.compared, "the methods' authorization")
+		s.Compared = append(s.Compared, "the methods' authorization")
 		if (old.hidesGuards || changed.hidesGuards) && !slices.Equal(old.routes(), changed.routes()) {
-			s.doubts = append(s.doubts, "The files have different methods, and may not show each method's authorization; "+fromExport+".")
+			s.Doubts = append(s.Doubts, "The files have different methods, and may not show each method's authorization; "+fromExport+".")
 		}
 		if !isAlike && len(old.content.GetAuthorizers())+len(changed.content.GetAuthorizers()) > 0 {
-			s.doubts = append(s.doubts, "Authorizers are not compared between files of different formats; "+fromExport+".")
+			s.Doubts = append(s.Doubts, "Authorizers are not compared between files of different formats; "+fromExport+".")
 		}
 	}
 	if old.showsAllMethods() && changed.showsAllMethods() {
 		all := slices.Concat(difference.Authorizations(old.content), difference.Authorizations(changed.content))
 		slices.Sort(all)
-		s.authorizations = slices.Compact(all)
+		s.Authorizations = slices.Compact(all)
 	}
 	return s
 }
 
-func (s *surroundings) compareTypes(old, changed description, isKindGiven bool) {
+func (s *Comparison) compareTypes(old, changed description, isKindGiven bool) {
 	switch {
 	case old.endpointType != "" && changed.endpointType != "":
-		s.compared = append(s.compared, "the endpoint type")
-		s.access = changeOfType(old.endpointType, changed.endpointType)
+		s.Compared = append(s.Compared, "the endpoint type")
+		s.Access = changeOfType(old.endpointType, changed.endpointType)
 	case old.endpointType == changed.endpointType:
 	case old.isTypeHidden || changed.isTypeHidden:
-		s.doubts = append(s.doubts, "A variable hides the API's endpoint type in one file; "+fromServerless+".")
+		s.Doubts = append(s.Doubts, "A variable hides the API's endpoint type in one file; "+fromServerless+".")
 	case old.format != changed.format:
 	case changed.endpointType == "":
-		s.doubts = append(s.doubts, "The new file no longer shows that the API is "+old.endpointType+".")
+		s.Doubts = append(s.Doubts, "The new file no longer shows that the API is "+old.endpointType+".")
 	case !isKindGiven:
-		s.doubts = append(s.doubts, "Only the new file shows the API's endpoint type. If the type stays the same, name it with --kind.")
+		s.Doubts = append(s.Doubts, "Only the new file shows the API's endpoint type. If the type stays the same, name it with --kind.")
 	}
 }
 
@@ -107,11 +107,11 @@ func changeOfType(from, to string) []difference.Access {
 }
 
 // compareCallers reports the groups of callers that only one file admits to some methods. The maps' values are words for the groups.
-func (s *surroundings) compareCallers(old, changed map[string]string, methods []string) {
+func (s *Comparison) compareCallers(old, changed map[string]string, methods []string) {
 	report := func(effect difference.Effect, groups, others map[string]string) {
 		for _, id := range slices.Sorted(maps.Keys(groups)) {
 			if others[id] == "" && len(methods) > 0 {
-				s.access = append(s.access, difference.Access{Effect: effect, Who: groups[id], Methods: methods})
+				s.Access = append(s.Access, difference.Access{Effect: effect, Who: groups[id], Methods: methods})
 			}
 		}
 	}
@@ -119,18 +119,18 @@ func (s *surroundings) compareCallers(old, changed map[string]string, methods []
 	report(difference.Lose, old, changed)
 }
 
-func (s *surroundings) doubtUnread(d description) {
+func (s *Comparison) doubtUnread(d description) {
 	doubt := fmt.Sprintf("A part that can decide access is unknown: %s; %s.", d.unread, d.remedy)
-	if d.unread != "" && !slices.Contains(s.doubts, doubt) {
-		s.doubts = append(s.doubts, doubt)
+	if d.unread != "" && !slices.Contains(s.Doubts, doubt) {
+		s.Doubts = append(s.Doubts, doubt)
 	}
 }
 
-func (s *surroundings) doubtUncompared(old, changed map[string]string) {
+func (s *Comparison) doubtUncompared(old, changed map[string]string) {
 	places := slices.AppendSeq(slices.Collect(maps.Keys(old)), maps.Keys(changed))
 	places = slices.DeleteFunc(places, func(place string) bool { return old[place] == changed[place] })
 	slices.Sort(places)
 	if places = slices.Compact(places); len(places) > 0 {
-		s.doubts = append(s.doubts, "The files differ in "+wording.ShortList(places)+", whose effect on access is not compared.")
+		s.Doubts = append(s.Doubts, "The files differ in "+wording.ShortList(places)+", whose effect on access is not compared.")
 	}
 }

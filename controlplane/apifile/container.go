@@ -1,4 +1,4 @@
-package policy
+package apifile
 
 import (
 	"cmp"
@@ -14,26 +14,26 @@ import (
 type container struct {
 	name    string
 	matches func(root *document.Value) bool
-	find    func(root *document.Value) (policyText, error)
+	find    func(root *document.Value) (Policy, error)
 }
 
 // containers lists the kinds of files in the order in which they are tried. TestGateAgreesWithEdge needs a row for each.
 var containers = []container{
-	{"describe-vpc-endpoints", hasKey("VpcEndpoints"), func(root *document.Value) (policyText, error) {
+	{"describe-vpc-endpoints", hasKey("VpcEndpoints"), func(root *document.Value) (Policy, error) {
 		return findInEndpoints(root.Get("VpcEndpoints").Items)
 	}},
 	{"serverless.yml", isServerless, findInServerless},
-	{"create-vpc-endpoint", hasKey("VpcEndpoint", "VpcEndpointId"), func(root *document.Value) (policyText, error) {
+	{"create-vpc-endpoint", hasKey("VpcEndpoint", "VpcEndpointId"), func(root *document.Value) (Policy, error) {
 		return findInEndpoints([]*document.Value{cmp.Or(root.Get("VpcEndpoint"), root)})
 	}},
 	{"get-domain-name", isDomainName, findInDomainName},
 	{"get-rest-api", isRestAPI, findInRestAPI},
 	{"OpenAPI", hasKey(policyExtension, "openapi", "swagger"), findInDefinition},
-	{"get-role-policy", hasKey("PolicyDocument"), func(root *document.Value) (policyText, error) {
-		return policyIn(root.Get("PolicyDocument"), attachment{kind: "identity", isOfRole: root.Get("RoleName") != nil})
+	{"get-role-policy", hasKey("PolicyDocument"), func(root *document.Value) (Policy, error) {
+		return policyIn(root.Get("PolicyDocument"), Attachment{Kind: "identity", IsOfRole: root.Get("RoleName") != nil})
 	}},
-	{"get-policy-version", isPolicyVersion, func(root *document.Value) (policyText, error) {
-		return policyIn(root.Get("PolicyVersion").Get("Document"), attachment{kind: "identity"})
+	{"get-policy-version", isPolicyVersion, func(root *document.Value) (Policy, error) {
+		return policyIn(root.Get("PolicyVersion").Get("Document"), Attachment{Kind: "identity"})
 	}},
 }
 
@@ -46,23 +46,39 @@ func hasKey(keys ...string) func(*document.Value) bool {
 	}
 }
 
+// Containers returns the names of the kinds of files that hold a policy among other things.
+func Containers() (names []string) {
+	for _, c := range containers {
+		names = append(names, c.name)
+	}
+	return names
+}
+
+// ContainerOf returns the element of Containers as which a document is read, or "".
+func ContainerOf(root *document.Value) string {
+	if i := slices.IndexFunc(containers, func(c container) bool { return c.matches(root) }); i >= 0 {
+		return containers[i].name
+	}
+	return ""
+}
+
 // findInContainer finds the policy in one of the containers. For any other document, it returns neither a policy nor an error.
-func findInContainer(root *document.Value) (policyText, error) {
+func findInContainer(root *document.Value) (Policy, error) {
 	for _, c := range containers {
 		if c.matches(root) {
 			return c.find(root)
 		}
 	}
-	return policyText{}, nil
+	return Policy{}, nil
 }
 
-// policyIn returns the policy in a value, or errNoPolicy if the value is nil.
-func policyIn(v *document.Value, at attachment) (policyText, error) {
+// policyIn returns the policy in a value, or ErrNoPolicy if the value is nil.
+func policyIn(v *document.Value, at Attachment) (Policy, error) {
 	if v == nil {
-		return policyText{attachment: at}, errNoPolicy
+		return Policy{Attachment: at}, ErrNoPolicy
 	}
 	text, err := embeddedPolicy(v)
-	return policyText{json: text, attachment: at}, err
+	return Policy{JSON: text, Attachment: at}, err
 }
 
 // textOf returns the text of a scalar, or an empty string if the value is nil.
@@ -92,10 +108,10 @@ func isRestAPI(root *document.Value) bool {
 	return root.Get("policy") != nil || root.Get("id") != nil && root.Get("createdDate") != nil
 }
 
-func findInRestAPI(root *document.Value) (policyText, error) {
-	return policyIn(root.Get("policy"), attachment{
-		kind:     kindsOfAPIs[endpointTypeOf(root.Get("endpointConfiguration"))],
-		owner:    textOf(root.Get("id")),
+func findInRestAPI(root *document.Value) (Policy, error) {
+	return policyIn(root.Get("policy"), Attachment{
+		Kind:     kindsOfAPIs[endpointTypeOf(root.Get("endpointConfiguration"))],
+		Owner:    textOf(root.Get("id")),
 		describe: func() description { return describeRestAPI(root) },
 	})
 }
@@ -104,19 +120,19 @@ func isDomainName(root *document.Value) bool {
 	return root.Get("domainNameId") != nil || root.Get("policy") != nil && hasKey("domainName", "domainNameArn")(root)
 }
 
-func findInDomainName(root *document.Value) (policyText, error) {
-	return policyIn(root.Get("policy"), attachment{kind: "private", isOfDomain: true, domain: domainOf(textOf(root.Get("domainNameArn")))})
+func findInDomainName(root *document.Value) (Policy, error) {
+	return policyIn(root.Get("policy"), Attachment{Kind: "private", IsOfDomain: true, Domain: DomainOf(textOf(root.Get("domainNameArn")))})
 }
 
-func findInDefinition(root *document.Value) (policyText, error) {
+func findInDefinition(root *document.Value) (Policy, error) {
 	if root.Get(policyExtension) == nil {
-		// This is not errNoPolicy, because the API may get its policy from elsewhere.
-		return policyText{}, errors.New("this is an OpenAPI definition, not a policy, " +
+		// This is not ErrNoPolicy, because the API may get its policy from elsewhere.
+		return Policy{}, errors.New("this is an OpenAPI definition, not a policy, " +
 			"and it has no " + policyExtension + " at its top level; " + withoutPolicy)
 	}
-	at := attachment{describe: func() description { return describeDefinition(root) }}
+	at := Attachment{describe: func() description { return describeDefinition(root) }}
 	if slices.ContainsFunc(endpointConfigurations(root), hasEndpoints) {
-		at.kind = "private"
+		at.Kind = "private"
 	}
 	return policyIn(root.Get(policyExtension), at)
 }
@@ -140,16 +156,16 @@ func hasEndpoints(configuration *document.Value) bool {
 }
 
 // findInEndpoints returns the policy of the only endpoint, or of the only one for execute-api.
-func findInEndpoints(all []*document.Value) (policyText, error) {
+func findInEndpoints(all []*document.Value) (Policy, error) {
 	chosen := slices.DeleteFunc(slices.Clone(all), func(endpoint *document.Value) bool {
 		service := endpoint.Get("ServiceName")
 		return len(all) > 1 && service != nil && !strings.HasSuffix(service.Text, ".execute-api")
 	})
 	switch {
 	case len(chosen) != 1:
-		return policyText{}, fmt.Errorf("the file lists %d endpoints; describe one, with --vpc-endpoint-ids", len(all))
+		return Policy{}, fmt.Errorf("the file lists %d endpoints; describe one, with --vpc-endpoint-ids", len(all))
 	case chosen[0].Get("PolicyDocument").IsNull():
-		return policyText{}, errors.New("the endpoint has no PolicyDocument")
+		return Policy{}, errors.New("the endpoint has no PolicyDocument")
 	}
-	return policyIn(chosen[0].Get("PolicyDocument"), attachment{kind: "endpoint"})
+	return policyIn(chosen[0].Get("PolicyDocument"), Attachment{Kind: "endpoint"})
 }
