@@ -139,12 +139,12 @@ func findInDefinition(root *document.Value) (Policy, error) {
 
 // endpointConfigurations returns the values, each of which may be nil, in which a definition can configure its endpoints.
 func endpointConfigurations(root *document.Value) (all []*document.Value) {
-	places := []*document.Value{root}
+	locations := []*document.Value{root}
 	if servers := root.Get("servers"); servers != nil {
-		places = append(places, servers.Items...)
+		locations = append(locations, servers.Items...)
 	}
-	for _, place := range places {
-		all = append(all, place.Get("x-amazon-apigateway-endpoint-configuration"))
+	for _, location := range locations {
+		all = append(all, location.Get("x-amazon-apigateway-endpoint-configuration"))
 	}
 	return all
 }

@@ -22,10 +22,10 @@ const openAPIFormat = "OpenAPI"
 
 // description holds the settings besides the policy with which a file decides who can call its API.
 type description struct {
-	survey
+	gaps
 	// format names the kind of file.
 	format string
-	// remedy says how to obtain a file without unread parts.
+	// remedy says how to obtain a file that includes no other files.
 	remedy string
 	// endpointType is empty if the file does not show the type.
 	endpointType string
@@ -51,7 +51,7 @@ type description struct {
 func describeRestAPI(root *document.Value) description {
 	isDisabled, _ := root.Get("disableExecuteApiEndpoint").Bool()
 	return description{
-		survey:       surveyOf(root, restAPISettings),
+		gaps:         gapsOf(root, restAPISettings),
 		format:       "get-rest-api",
 		remedy:       fromAWS,
 		endpointType: endpointTypeOf(root.Get("endpointConfiguration")),
@@ -62,7 +62,7 @@ func describeRestAPI(root *document.Value) description {
 
 func describeDefinition(root *document.Value) description {
 	d := description{
-		survey:     surveyOf(root, definitionSettings),
+		gaps:       gapsOf(root, definitionSettings),
 		format:     openAPIFormat,
 		remedy:     "bundle each definition into one file, or " + fromExport,
 		hasMethods: root.Get("paths") != nil,
@@ -96,7 +96,7 @@ func describeDefinition(root *document.Value) description {
 	}
 	// A fragment that has only a policy needs no version.
 	if d.hasMethods || definition != nil {
-		d.unread = cmp.Or(d.unread, problem)
+		d.externalPart = cmp.Or(d.externalPart, problem)
 	}
 	return d
 }
@@ -149,7 +149,7 @@ func (d description) statedAlsoBy(other description) *statev1.Deployment {
 
 // showsAllMethods reports whether the description has the authorization of each of the API's methods.
 func (d description) showsAllMethods() bool {
-	return d.hasMethods && !d.isPartial && d.unread == "" && d.overrides == ""
+	return d.hasMethods && !d.isPartial && d.externalPart == "" && d.overrides == ""
 }
 
 // namesEndpoints reports whether the file states endpoints by their IDs, so that a file of another format can be compared with it.

@@ -23,7 +23,7 @@ func attachmentOf(t *testing.T, text string) Attachment {
 	return found.Attachment
 }
 
-func TestSurroundings(t *testing.T) {
+func TestCompare(t *testing.T) {
 	service := func(provider, event, rest string) string {
 		return fmt.Sprintf("service: a\nprovider: {%s apiGateway: {resourcePolicy: [%s]}}\nfunctions: {f: {events: [{http: {method: get, path: a, %s}}]}}\n%s",
 			provider, statement, event, rest)

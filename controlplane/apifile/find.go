@@ -36,7 +36,7 @@ var yamlStart = pattern.Lazy(`(?m)^(Statement|openapi|swagger|provider|resourceP
 // ErrNoPolicy means that a file describes a resource that has no policy.
 var ErrNoPolicy = errors.New("the API or domain name has no resource policy")
 
-// Attachment is what a file says about the place of its policy. Its fields are empty if the file does not say.
+// Attachment is what a file says about the location of its policy. Its fields are empty if the file does not say.
 type Attachment struct {
 	// Kind is a value of --kind.
 	Kind string

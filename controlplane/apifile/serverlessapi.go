@@ -47,7 +47,7 @@ func describeServerless(root *document.Value) description {
 	// The comparison takes the last method or authorizer of a name, as the framework does. That method must be an event's own.
 	r.content.Resources = slices.Concat(r.preflights, r.content.Resources)
 	d := description{
-		survey:       surveyOf(root, r.settings()),
+		gaps:         gapsOf(root, r.settings()),
 		format:       "serverless.yml",
 		remedy:       fromServerless,
 		endpointType: serverlessEndpointType(root),
@@ -62,7 +62,7 @@ func describeServerless(root *document.Value) description {
 	for _, authorizer := range r.content.GetAuthorizers() {
 		d.followVariables("the authorizer "+authorizer.GetName(), authorizer.GetAuthorizerUri())
 	}
-	r.noteConflicts(&d.survey)
+	r.noteConflicts(&d.gaps)
 	r.readKeys(d.keys, cmp.Or(gateway.Get("apiKeys"), provider.Get("apiKeys")), "")
 	var overrides []string
 	for _, f := range r.overrides() {
@@ -72,10 +72,10 @@ func describeServerless(root *document.Value) description {
 		text := expanded(root, f.Value.Canonical())
 		overrides = append(overrides, f.Key+":"+text+r.code[generatedFunctionIn(text)])
 	}
-	for place, choice := range d.choices {
+	for location, choice := range d.choices {
 		// Any of the values may name the function of an authorizer.
 		for _, name := range functionName().FindAllString(choice, -1) {
-			d.choices[place] += cmp.Or(r.code[name], r.code[generatedFunctionIn(name)])
+			d.choices[location] += cmp.Or(r.code[name], r.code[generatedFunctionIn(name)])
 		}
 		d.isPartial = true
 		d.hidesGuards = true
@@ -88,7 +88,7 @@ func describeServerless(root *document.Value) description {
 // sharesAPI reports whether an output or a parameter may publish the ID of the API, so that other services can add methods.
 func (r *serverlessReader) sharesAPI() bool {
 	for _, part := range r.entries(r.root.Get("resources")) {
-		if part.Key == "Outputs" && surveyOfVariables(r.root, part.Value.Canonical()).unread != "" {
+		if part.Key == "Outputs" && gapsOfVariables(r.root, part.Value.Canonical()).externalPart != "" {
 			return true
 		}
 	}
@@ -241,7 +241,7 @@ func (r *serverlessReader) identifyFunction(target string) string {
 
 // noteConflicts records the authorizers that several events define differently under one name. Some versions of the framework merge
 // those definitions, and other versions take the last.
-func (r *serverlessReader) noteConflicts(s *survey) {
+func (r *serverlessReader) noteConflicts(g *gaps) {
 	definitions := map[string][]string{}
 	for _, authorizer := range r.content.GetAuthorizers() {
 		name := authorizer.GetName()
@@ -253,7 +253,7 @@ func (r *serverlessReader) noteConflicts(s *survey) {
 	}
 	for name, all := range definitions {
 		if all = slices.Compact(all); len(all) > 1 {
-			s.uncompared["the conflicting definitions of the authorizer "+name] = strings.Join(all, "\n")
+			g.uncompared["the conflicting definitions of the authorizer "+name] = strings.Join(all, "\n")
 		}
 	}
 }

@@ -59,7 +59,7 @@ func hasOutsideSource(text string) bool {
 	})
 }
 
-// sourcesOf returns the parts of the file from which the variables in a text may take their values, by their places.
+// sourcesOf returns the parts of the file from which the variables in a text may take their values, by their locations.
 func sourcesOf(root *document.Value, text string) map[string]*document.Value {
 	sources := map[string]*document.Value{}
 	// The stage can be any key, and its fallback can be a reference.
@@ -78,9 +78,9 @@ func sourcesOf(root *document.Value, text string) map[string]*document.Value {
 }
 
 // addSources adds the values at a path below v. A list or a variable on the way stands for everything below it.
-func addSources(sources map[string]*document.Value, place string, v *document.Value, path string) {
+func addSources(sources map[string]*document.Value, location string, v *document.Value, path string) {
 	if path == "" || v.Kind == document.List || strings.HasPrefix(v.Text, "${") {
-		sources[place] = v
+		sources[location] = v
 		return
 	}
 	name, rest, _ := strings.Cut(path, ".")
@@ -89,7 +89,7 @@ func addSources(sources map[string]*document.Value, place string, v *document.Va
 	}
 	for _, f := range v.Fields {
 		if matchesKey(name, f.Key) {
-			addSources(sources, placeBelow(place, f.Key), f.Value, rest)
+			addSources(sources, locationBelow(location, f.Key), f.Value, rest)
 		}
 	}
 }

@@ -27,67 +27,67 @@ type Comparison struct {
 
 // Compare compares the settings of two files that each describe an API. isKindGiven is true if the user has
 // named the kind of the API.
-func Compare(oldFile, newFile Attachment, isKindGiven bool) (s Comparison) {
+func Compare(oldFile, newFile Attachment, isKindGiven bool) (c Comparison) {
 	if oldFile.describe == nil || newFile.describe == nil {
-		return s
+		return c
 	}
 	old, changed := oldFile.describe(), newFile.describe()
 	isAlike := old.format == changed.format
 	if !maps.Equal(old.choices, changed.choices) {
-		old.unread = cmp.Or(old.unread, old.unchosen)
-		changed.unread = cmp.Or(changed.unread, changed.unchosen)
+		old.externalPart = cmp.Or(old.externalPart, old.unknownChoice)
+		changed.externalPart = cmp.Or(changed.externalPart, changed.unknownChoice)
 	}
-	s.compareTypes(old, changed, isKindGiven)
+	c.compareTypes(old, changed, isKindGiven)
 	if isAlike || old.hasMethods && changed.hasMethods || old.isHostHidden || changed.isHostHidden {
-		s.doubtUnread(old)
-		s.doubtUnread(changed)
+		c.doubtExternal(old)
+		c.doubtExternal(changed)
 		if old.overrides != changed.overrides {
-			s.Doubts = append(s.Doubts, "The API's entries under resources differ, and are not compared. "+
+			c.Doubts = append(c.Doubts, "The API's entries under resources differ, and are not compared. "+
 				"If only methods or authorizers differ there, "+fromExport+".")
 		}
-		// What seems to be missing from one file may have moved into its unread part.
-		if old.unread != changed.unread {
-			return s
+		// What seems to be missing from one file may have moved into its external part.
+		if old.externalPart != changed.externalPart {
+			return c
 		}
 	}
-	s.Access = append(s.Access, difference.AccessOf(old.statedAlsoBy(changed), changed.statedAlsoBy(old))...)
+	c.Access = append(c.Access, difference.AccessOf(old.statedAlsoBy(changed), changed.statedAlsoBy(old))...)
 	if isAlike || old.namesEndpoints() && changed.namesEndpoints() {
-		s.compareCallers(old.callersByEndpoint(), changed.callersByEndpoint(), allMethods)
+		c.compareCallers(old.callersByEndpoint(), changed.callersByEndpoint(), allMethods)
 	}
 	if isAlike {
-		s.compareCallers(old.keys, changed.keys, changed.methodsWithKeys())
-		s.doubtUncompared(old.uncompared, changed.uncompared)
+		c.compareCallers(old.keys, changed.keys, changed.methodsWithKeys())
+		c.doubtUncompared(old.uncompared, changed.uncompared)
 	}
 	if old.hasMethods && changed.hasMethods {
-		s.Compared = append(s.Compared, "the methods' authorization")
+		c.Compared = append(c.Compared, "the methods' authorization")
 		if (old.hidesGuards || changed.hidesGuards) && !slices.Equal(old.routes(), changed.routes()) {
-			s.Doubts = append(s.Doubts, "The files have different methods, and may not show each method's authorization; "+fromExport+".")
+			c.Doubts = append(c.Doubts, "The files have different methods, and may not show each method's authorization; "+fromExport+".")
 		}
 		if !isAlike && len(old.content.GetAuthorizers())+len(changed.content.GetAuthorizers()) > 0 {
-			s.Doubts = append(s.Doubts, "Authorizers are not compared between files of different formats; "+fromExport+".")
+			c.Doubts = append(c.Doubts, "Authorizers are not compared between files of different formats; "+fromExport+".")
 		}
 	}
 	if old.showsAllMethods() && changed.showsAllMethods() {
 		all := slices.Concat(difference.Authorizations(old.content), difference.Authorizations(changed.content))
 		slices.Sort(all)
-		s.Authorizations = slices.Compact(all)
+		c.Authorizations = slices.Compact(all)
 	}
-	return s
+	return c
 }
 
-func (s *Comparison) compareTypes(old, changed description, isKindGiven bool) {
+func (c *Comparison) compareTypes(old, changed description, isKindGiven bool) {
 	switch {
 	case old.endpointType != "" && changed.endpointType != "":
-		s.Compared = append(s.Compared, "the endpoint type")
-		s.Access = changeOfType(old.endpointType, changed.endpointType)
+		c.Compared = append(c.Compared, "the endpoint type")
+		c.Access = changeOfType(old.endpointType, changed.endpointType)
 	case old.endpointType == changed.endpointType:
 	case old.isTypeHidden || changed.isTypeHidden:
-		s.Doubts = append(s.Doubts, "A variable hides the API's endpoint type in one file; "+fromServerless+".")
+		c.Doubts = append(c.Doubts, "A variable hides the API's endpoint type in one file; "+fromServerless+".")
 	case old.format != changed.format:
 	case changed.endpointType == "":
-		s.Doubts = append(s.Doubts, "The new file no longer shows that the API is "+old.endpointType+".")
+		c.Doubts = append(c.Doubts, "The new file no longer shows that the API is "+old.endpointType+".")
 	case !isKindGiven:
-		s.Doubts = append(s.Doubts, "Only the new file shows the API's endpoint type. If the type stays the same, name it with --kind.")
+		c.Doubts = append(c.Doubts, "Only the new file shows the API's endpoint type. If the type stays the same, name it with --kind.")
 	}
 }
 
@@ -107,11 +107,11 @@ func changeOfType(from, to string) []difference.Access {
 }
 
 // compareCallers reports the groups of callers that only one file admits to some methods. The maps' values are words for the groups.
-func (s *Comparison) compareCallers(old, changed map[string]string, methods []string) {
+func (c *Comparison) compareCallers(old, changed map[string]string, methods []string) {
 	report := func(effect difference.Effect, groups, others map[string]string) {
 		for _, id := range slices.Sorted(maps.Keys(groups)) {
 			if others[id] == "" && len(methods) > 0 {
-				s.Access = append(s.Access, difference.Access{Effect: effect, Who: groups[id], Methods: methods})
+				c.Access = append(c.Access, difference.Access{Effect: effect, Who: groups[id], Methods: methods})
 			}
 		}
 	}
@@ -119,18 +119,18 @@ func (s *Comparison) compareCallers(old, changed map[string]string, methods []st
 	report(difference.Lose, old, changed)
 }
 
-func (s *Comparison) doubtUnread(d description) {
-	doubt := fmt.Sprintf("A part that can decide access is unknown: %s; %s.", d.unread, d.remedy)
-	if d.unread != "" && !slices.Contains(s.Doubts, doubt) {
-		s.Doubts = append(s.Doubts, doubt)
+func (c *Comparison) doubtExternal(d description) {
+	doubt := fmt.Sprintf("A part that can decide access is unknown: %s; %s.", d.externalPart, d.remedy)
+	if d.externalPart != "" && !slices.Contains(c.Doubts, doubt) {
+		c.Doubts = append(c.Doubts, doubt)
 	}
 }
 
-func (s *Comparison) doubtUncompared(old, changed map[string]string) {
-	places := slices.AppendSeq(slices.Collect(maps.Keys(old)), maps.Keys(changed))
-	places = slices.DeleteFunc(places, func(place string) bool { return old[place] == changed[place] })
-	slices.Sort(places)
-	if places = slices.Compact(places); len(places) > 0 {
-		s.Doubts = append(s.Doubts, "The files differ in "+wording.ShortList(places)+", whose effect on access is not compared.")
+func (c *Comparison) doubtUncompared(old, changed map[string]string) {
+	locations := slices.AppendSeq(slices.Collect(maps.Keys(old)), maps.Keys(changed))
+	locations = slices.DeleteFunc(locations, func(location string) bool { return old[location] == changed[location] })
+	slices.Sort(locations)
+	if locations = slices.Compact(locations); len(locations) > 0 {
+		c.Doubts = append(c.Doubts, "The files differ in "+wording.ShortList(locations)+", whose effect on access is not compared.")
 	}
 }
