@@ -21,6 +21,8 @@ type Comparison struct {
 	Doubts []string
 	// Compared names the settings that both files state.
 	Compared []string
+	// Unexamined lists the settings of plugins that differ.
+	Unexamined []string
 	// Authorizations lists the authorization types of the methods in both files. It is empty unless both show all methods.
 	Authorizations []policy.Auth
 }
@@ -53,10 +55,15 @@ func Compare(oldFile, newFile Attachment, isKindGiven bool) (c Comparison) {
 	c.Access = append(c.Access, difference.AccessOf(old.statedAlsoBy(changed), changed.statedAlsoBy(old))...)
 	if isAlike || old.namesEndpoints() && changed.namesEndpoints() {
 		c.compareCallers(old.callersByEndpoint(), changed.callersByEndpoint(), allMethods)
+		c.Compared = append(c.Compared, "the associated endpoints")
 	}
 	if isAlike {
 		c.compareCallers(old.keys, changed.keys, changed.methodsWithKeys())
+		if old.keys != nil {
+			c.Compared = append(c.Compared, "the API keys")
+		}
 		c.doubtUncompared(old.uncompared, changed.uncompared)
+		c.Unexamined = differingKeys(old.ofPlugins, changed.ofPlugins)
 	}
 	if old.hasMethods && changed.hasMethods {
 		c.Compared = append(c.Compared, "the methods' authorization")
@@ -127,10 +134,15 @@ func (c *Comparison) doubtExternal(d description) {
 }
 
 func (c *Comparison) doubtUncompared(old, changed map[string]string) {
-	locations := slices.AppendSeq(slices.Collect(maps.Keys(old)), maps.Keys(changed))
-	locations = slices.DeleteFunc(locations, func(location string) bool { return old[location] == changed[location] })
-	slices.Sort(locations)
-	if locations = slices.Compact(locations); len(locations) > 0 {
+	if locations := differingKeys(old, changed); len(locations) > 0 {
 		c.Doubts = append(c.Doubts, "The files differ in "+wording.ShortList(locations)+", whose effect on access is not compared.")
 	}
+}
+
+// differingKeys returns the sorted keys for which two maps have different values.
+func differingKeys(old, changed map[string]string) []string {
+	keys := slices.AppendSeq(slices.Collect(maps.Keys(old)), maps.Keys(changed))
+	keys = slices.DeleteFunc(keys, func(key string) bool { return old[key] == changed[key] })
+	slices.Sort(keys)
+	return slices.Compact(keys)
 }

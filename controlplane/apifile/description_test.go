@@ -62,7 +62,7 @@ func TestCompare(t *testing.T) {
 		return "resources: {Resources: {A: {Type: AWS::EC2::VPCEndpoint, Properties: {ServiceName: " + name + "}}}}"
 	}
 	const secondEvent = "}}, {http: {method: put, path: a, "
-	for name, c := range map[string]struct{ old, changed, access, doubt string }{
+	for name, c := range map[string]struct{ old, changed, access, doubt, unexamined string }{
 		"the default type": {old: service("", "", ""), changed: service("endpointType: edge,", "", "")},
 		"another public type": {
 			old: service("", "", ""), changed: service("endpointType: regional,", "", ""), access: "from EDGE to REGIONAL",
@@ -151,6 +151,17 @@ func TestCompare(t *testing.T) {
 			old:     service("", "", ""),
 			changed: service(`apiKeys: ["${env:K, 'secret'}"],`, "", ""),
 			doubt:   "on ${env:K}, which",
+		},
+		"another plugin": {old: service("", "", "plugins: [a]"), changed: service("", "", "plugins: '${file(b)}'"), unexamined: "plugins"},
+		"a plugin's setting of a function": {
+			old: service("", "", ""), changed: strings.Replace(service("", "", ""), "{f: {", "{f: {alarms: [a], ", 1),
+			unexamined: "functions.f.alarms",
+		},
+		"a function's URL": {
+			old: service("", "", ""), changed: strings.Replace(service("", "", ""), "{f: {", "{f: {url: true, ", 1), doubt: "functions.f.url",
+		},
+		"a function's condition": {
+			old: service("", "", ""), changed: strings.Replace(service("", "", ""), "{f: {", "{f: {condition: a, ", 1), doubt: "f.condition",
 		},
 		"a plugin's methods": {
 			old:     service("", "", "plugins: [serverless-apigateway-service-proxy]"),
@@ -469,6 +480,9 @@ func TestCompare(t *testing.T) {
 	} {
 		old, changed := attachmentOf(t, c.old), attachmentOf(t, c.changed)
 		got := Compare(old, changed, false)
+		if unexamined := strings.Join(got.Unexamined, " "); unexamined != c.unexamined {
+			t.Errorf("%s: %q is not examined, want %q", name, unexamined, c.unexamined)
+		}
 		var access []string
 		for _, change := range got.Access {
 			access = append(access, fmt.Sprint(change, change.Methods))

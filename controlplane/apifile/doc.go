@@ -6,7 +6,8 @@
 //
 //   - The endpoint type, the default host name, the associated VPC endpoints, the API keys, and each method's authorization
 //     and authorizer are compared.
-//   - Names, documentation, the handling of content, backends, and the settings of deployment tools are ignored.
+//   - Names, documentation, the handling of content, backends, and the settings of deployment tools are ignored. So are
+//     Serverless plugins, whose differences a pass reports.
 //   - Any other setting is unknown. If such a setting differs, or if a compared setting takes its value from outside the file,
 //     the comparison is inconclusive.
 //

@@ -15,6 +15,8 @@ type gaps struct {
 	root *document.Value
 	// uncompared maps the location of each setting that may decide access, and is not compared, to its canonical text.
 	uncompared map[string]string
+	// ofPlugins is like uncompared, for the list of plugins and for their settings in functions.
+	ofPlugins map[string]string
 	// externalPart says which part may decide access, and has its value outside the file. It is empty if no part does.
 	externalPart string
 	// choices maps the location of each compared setting that chooses among values of the file, as by the stage, to a text with
@@ -24,7 +26,7 @@ type gaps struct {
 }
 
 func gapsOf(root *document.Value, rows []setting) gaps {
-	g := gaps{root: root, uncompared: map[string]string{}, choices: map[string]string{}}
+	g := gaps{root: root, uncompared: map[string]string{}, ofPlugins: map[string]string{}, choices: map[string]string{}}
 	g.section("", root, rows)
 	return g
 }
@@ -91,6 +93,8 @@ func (g *gaps) section(location string, v *document.Value, rows []setting) {
 			g.section(below, value, row.members)
 		case row.role == isCompared:
 			g.requireValues(below, value)
+		case row.role == belongsToPlugin:
+			g.ofPlugins[below] = value.Canonical()
 		case row.role == mayDecide && (row.usual == "" || !strings.EqualFold(value.Text, row.usual)):
 			g.noteUncompared(below, value)
 		}

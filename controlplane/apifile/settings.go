@@ -32,6 +32,8 @@ const (
 	runsBackend
 	// controlsTool marks a setting that affects only how a project is built and deployed.
 	controlsTool
+	// belongsToPlugin marks a setting that is not examined, although a pass names it if it differs.
+	belongsToPlugin
 	// isOnlyReferredTo marks a value that has an effect only through a reference, which is followed or doubted where it stands.
 	isOnlyReferredTo
 )
@@ -149,7 +151,9 @@ var serverlessSettings = []setting{
 		{names: "role iam* kmsKeyArn awsKmsKeyArn fileSystemConfig reservedConcurrency provisionedConcurrency snapStart", role: runsBackend},
 		{names: "onError destinations maximumEventAge maximumRetryAttempts recursiveLoop durableConfig", role: runsBackend},
 		{names: "logs disableLogs logRetentionInDays logDataProtectionPolicy tracing", role: handlesContent},
-		{names: "package dependsOn versionFunction module warmup", role: controlsTool},
+		{names: "package dependsOn versionFunction module", role: controlsTool},
+		{names: "url condition"},
+		{names: "*", role: belongsToPlugin},
 	}}}},
 	{names: "stepFunctions", members: []setting{
 		{names: "stateMachines", members: []setting{{names: "*", members: []setting{eventSettings, {names: "*", role: runsBackend}}}}},
@@ -162,6 +166,7 @@ var serverlessSettings = []setting{
 	}},
 	{names: "custom params stages useDotenv x-*", role: isOnlyReferredTo},
 	{names: "service", role: describes},
+	{names: "plugins", role: belongsToPlugin},
 	{names: "layers", role: runsBackend},
 	{names: "org app frameworkVersion package build projectDir configValidationMode variablesResolutionMode", role: controlsTool},
 	{names: "deprecationNotificationMode disabledDeprecations", role: controlsTool},

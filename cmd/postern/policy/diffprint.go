@@ -39,7 +39,10 @@ func newDiffAnswer(policies diff.Result, subject string, rest apifile.Comparison
 	default:
 		a.Compared = "Only the policies were compared, as " + subject + "."
 		if len(rest.Compared) > 0 {
-			a.Compared += " The files also agree on " + strings.Join(rest.Compared, " and ") + "."
+			a.Compared = "The policies were compared as " + subject + ". The files also agree on " + wording.List(rest.Compared) + "."
+		}
+		if len(rest.Unexamined) > 0 {
+			a.Compared += " The plugins or their settings differ, and were not examined: " + wording.ShortList(rest.Unexamined) + "."
 		}
 		if len(rest.Authorizations) > 0 {
 			a.Compared += " If a template adds another authorization, as SAM's DefaultAuthorizer does, name it with --authorization."
