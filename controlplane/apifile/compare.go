@@ -52,6 +52,7 @@ func Compare(oldFile, newFile Attachment, isKindGiven bool) (c Comparison) {
 			return c
 		}
 	}
+	c.doubtAuthorizerCode(old, changed)
 	c.Access = append(c.Access, difference.AccessOf(old.statedAlsoBy(changed), changed.statedAlsoBy(old))...)
 	if isAlike || old.namesEndpoints() && changed.namesEndpoints() {
 		c.compareCallers(old.callersByEndpoint(), changed.callersByEndpoint(), allMethods)
@@ -124,6 +125,26 @@ func (c *Comparison) compareCallers(old, changed map[string]string, methods []st
 	}
 	report(difference.Gain, changed, old)
 	report(difference.Lose, old, changed)
+}
+
+// doubtAuthorizerCode reports the authorizers that call the same function as before, whose handler, layers or other settings
+// have changed. Such a change proves nothing about access, so the method gives those authorizers their old code back.
+func (c *Comparison) doubtAuthorizerCode(old, changed description) {
+	oldCode := map[string]string{}
+	for _, authorizer := range old.content.GetAuthorizers() {
+		oldCode[authorizer.GetName()] = authorizer.GetAuthorizerUri()
+	}
+	for _, authorizer := range changed.content.GetAuthorizers() {
+		name := authorizer.GetName()
+		if target := changed.targets[name]; target == "" || target != old.targets[name] || authorizer.GetAuthorizerUri() == oldCode[name] {
+			continue
+		}
+		authorizer.AuthorizerUri = new(oldCode[name])
+		doubt := "The function of the authorizer " + name + " has other code or settings, whose effect on access is not compared."
+		if !slices.Contains(c.Doubts, doubt) {
+			c.Doubts = append(c.Doubts, doubt)
+		}
+	}
 }
 
 func (c *Comparison) doubtExternal(d description) {

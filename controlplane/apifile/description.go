@@ -38,6 +38,8 @@ type description struct {
 	// keys maps a string that identifies each API key to words for its holders.
 	keys    map[string]string
 	content *statev1.Deployment
+	// targets maps the name of each authorizer in a serverless.yml to the text with which the file names its function.
+	targets map[string]string
 	// hasMethods is false if the file says nothing about the API's methods.
 	hasMethods bool
 	// isPartial is true if the API may have methods or authorizers from elsewhere, such as another service, a plugin or a template.

@@ -125,7 +125,18 @@ func TestCompare(t *testing.T) {
 		"an overridden authorizer": {
 			old:     service("", "authorizer: f", ""),
 			changed: service("", "authorizer: f", "resources: {extensions: {FLambdaFunction: {Properties: {Handler: a}}}}"),
+			doubt:   "The function of the authorizer f has other code",
+		},
+		"an authorizer's log level": {
+			old:     service("", "authorizer: f", ""),
+			changed: strings.Replace(service("", "authorizer: f", ""), "{f: {", "{f: {environment: {LOG_LEVEL: debug}, ", 1),
+			doubt:   "The function of the authorizer f has other code",
+		},
+		"an authorizer's layer and header": {
+			old:     service("", "authorizer: f", ""),
+			changed: strings.Replace(service("", "authorizer: {name: f, identitySource: a}", ""), "{f: {", "{f: {layers: [a], ", 1),
 			access:  "has changed",
+			doubt:   "The function of the authorizer f has other code",
 		},
 		"an undefined scheme": {old: definition("security: [{a: []}]", ""), changed: definition("", ""), doubt: "the security of GET /a"},
 		"a placeholder for a type": {

@@ -22,10 +22,12 @@ type serverlessReader struct {
 	preflights []*apigatewayv1.Resource
 	// code maps the name and the logical ID of each function to what it runs, which identifies an authorizer.
 	code map[string]string
+	// targets is as in description.
+	targets map[string]string
 }
 
 func describeServerless(root *document.Value) description {
-	r := &serverlessReader{root: root, content: &statev1.Deployment{}}
+	r := &serverlessReader{root: root, content: &statev1.Deployment{}, targets: map[string]string{}}
 	r.readCode()
 	provider := cmp.Or(root.Get("provider"), root)
 	gateway := provider.Get("apiGateway")
@@ -56,6 +58,7 @@ func describeServerless(root *document.Value) description {
 		endpoints:    textsOf(root, cmp.Or(overridden.Get("EndpointConfiguration").Get("VpcEndpointIds"), provider.Get("vpcEndpointIds"))),
 		keys:         map[string]string{},
 		content:      r.content,
+		targets:      r.targets,
 		hasMethods:   root.Get("functions") != nil || root.Get("service") != nil,
 		isPartial:    gateway.Get("restApiId") != nil || root.Get("plugins") != nil || r.sharesAPI(),
 	}
@@ -216,6 +219,7 @@ func (r *serverlessReader) authorize(method *apigatewayv1.Method, v *document.Va
 		IdentitySource:               new(r.text(v.Get("identitySource"))),
 		IdentityValidationExpression: new(r.text(v.Get("identityValidationExpression"))),
 	}
+	r.targets[authorizer.GetName()] = target
 	isUncached := r.text(v.Get("resultTtlInSeconds")) == "0"
 	if isUncached {
 		authorizer.AuthorizerResultTtlInSeconds = new(int32(0))
