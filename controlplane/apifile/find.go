@@ -68,6 +68,7 @@ func Find(text []byte) (Policy, error) {
 	if _, err := policy.ParseGeneral(text); err == nil {
 		return Policy{JSON: text}, nil
 	}
+	text = withoutHeredoc(text)
 	plain, err := policy.Unwrap(string(text))
 	isQuoted := err == nil && plain != string(bytes.TrimSpace(text))
 	if isQuoted {
@@ -101,6 +102,23 @@ func Find(text []byte) (Policy, error) {
 		return Policy{}, withExpression(syntaxErr, text)
 	}
 	return Policy{JSON: text}, nil
+}
+
+var heredocStart = pattern.Lazy(`\A\s*<<-?(\w+)`)
+
+// withoutHeredoc removes the delimiters between which `terraform console` prints a string of several lines. The lines keep
+// their numbers.
+func withoutHeredoc(text []byte) []byte {
+	match := heredocStart().FindSubmatch(text)
+	if match == nil {
+		return text
+	}
+	body, isClosed := bytes.CutSuffix(bytes.TrimSpace(text), match[1])
+	if !isClosed || len(body) <= len(bytes.TrimSpace(match[0])) {
+		return text
+	}
+	blankLines := bytes.Repeat([]byte("\n"), bytes.Count(match[0], []byte("\n")))
+	return append(blankLines, body[len(bytes.TrimSpace(match[0])):]...)
 }
 
 // withExpression adds the cause to a syntax error that disappears if the expressions in lists are quoted.

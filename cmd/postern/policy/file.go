@@ -25,7 +25,10 @@ func parsePolicy(name string, text []byte, parse func([]byte) (*policy.Document,
 	}
 	doc, err := parse(found.JSON)
 	if err != nil {
-		err = cmp.Or(cli.PolicyFile.Check(name, text), fmt.Errorf("%s: %w", name, err))
+		err = fmt.Errorf("%s: %w", name, err)
+	}
+	if holdsNoPolicy := bytes.Equal(found.JSON, text); err != nil && holdsNoPolicy {
+		err = cmp.Or(cli.PolicyFile.Check(name, text), err)
 	}
 	return policyFile{doc: doc, Attachment: found.Attachment}, err
 }
