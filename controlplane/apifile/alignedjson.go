@@ -39,7 +39,12 @@ func (w *alignedJSON) writeString(at *document.Value, text string) {
 }
 
 func (w *alignedJSON) writeValue(v *document.Value) (err error) {
-	switch {
+	switch template := substitutionOf(v); {
+	case template != nil:
+		w.writeString(template, strings.ReplaceAll(template.Text, "${!", "${"))
+		if len(placeholdersIn([]byte(template.Text))) > 0 {
+			return fmt.Errorf("line %d calls Fn::Sub with values from a CloudFormation template", v.Line)
+		}
 	case v.CallsFunction():
 		return fmt.Errorf("line %d calls a function of a CloudFormation template: %s", v.Line, fromTemplate)
 	case v.Kind == document.Null:

@@ -59,12 +59,22 @@ func (a Attachment) DescribesAPI() bool { return a.describe != nil }
 // Policy is the JSON of a policy.
 type Policy struct {
 	JSON []byte
+	// source is the text of the file. It is nil if no values for placeholders would make the file acceptable.
+	source []byte
 	Attachment
 }
 
 // Find finds the policy in a file, which may be JSON, quoted JSON, YAML, or a document that contains it. It returns any
 // other text unchanged, so that the policy's parser says what is wrong.
 func Find(text []byte) (Policy, error) {
+	found, err := find(text)
+	if found.JSON != nil {
+		found.source = text
+	}
+	return found, err
+}
+
+func find(text []byte) (Policy, error) {
 	if _, err := policy.ParseGeneral(text); err == nil {
 		return Policy{JSON: text}, nil
 	}
@@ -85,10 +95,11 @@ func Find(text []byte) (Policy, error) {
 	isJSON := bytes.HasPrefix(start, []byte("{"))
 	switch {
 	case isJSON && !json.Valid(text) && unquotedExpression().Match(start):
-		return Policy{}, errors.New("this is a Terraform template, not a policy: " + fromTerraform)
+		return Policy{source: text}, errors.New("this is a Terraform template, not a policy: " + fromTerraform)
 	case root.Get("Statement") != nil:
 		found, err := embeddedPolicy(root)
-		if isJSON {
+		// The original text keeps the exact positions, unless it calls Fn::Sub.
+		if isJSON && !containsValue(root, (*document.Value).CallsFunction) {
 			found = text
 		}
 		return Policy{JSON: found, Attachment: Attachment{IsQuoted: isQuoted}}, err
@@ -99,7 +110,7 @@ func Find(text []byte) (Policy, error) {
 	case hclStart().Match(start):
 		return Policy{}, errors.New("this is Terraform's HCL, not a policy: " + fromTerraform)
 	case syntaxErr != nil && (yamlStart().Match(start) || errors.Is(syntaxErr, document.ErrAliasesTooLarge)):
-		return Policy{}, withExpression(syntaxErr, text)
+		return Policy{source: text}, withExpression(syntaxErr, text)
 	}
 	return Policy{JSON: text}, nil
 }

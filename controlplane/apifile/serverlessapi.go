@@ -51,7 +51,7 @@ func describeServerless(root *document.Value) description {
 	d := description{
 		gaps:         gapsOf(root, r.settings()),
 		format:       "serverless.yml",
-		remedy:       fromServerless,
+		remedy:       fromServerless + ", or give the values with --var",
 		endpointType: serverlessEndpointType(root),
 		isTypeHidden: anyVariable().MatchString(r.text(provider.Get("endpointType"))),
 		isHostHidden: anyVariable().MatchString(r.text(disablesHost)),

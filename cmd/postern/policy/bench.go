@@ -35,6 +35,7 @@ type benchCmd struct {
 	SVG            string         `once:"" name:"svg" help:"Also write a chart to this file." placeholder:"FILE"`
 	Edge           bool           `help:"Measure through the edge of a temporary cluster: requests per second, latency and the policy's share of a request, compared with a policy that allows or denies everything."`
 	kindFlag
+	varFlag
 	cli.Doubts
 }
 
@@ -68,10 +69,15 @@ the other columns.`
 }
 
 func (c *benchCmd) Run(ctx context.Context, g *cli.Globals) error {
+	return c.withInputs(g, func(in *inputs) error { return c.run(ctx, in) })
+}
+
+func (c *benchCmd) run(ctx context.Context, in *inputs) error {
+	g := in.Globals
 	if err := c.check(); err != nil {
 		return err
 	}
-	config, err := c.loadConfig(g)
+	config, err := c.loadConfig(in)
 	if err != nil {
 		return err
 	}
@@ -94,7 +100,7 @@ func (c *benchCmd) Run(ctx context.Context, g *cli.Globals) error {
 		return c.runEdge(ctx, g, benchmark.Documents(), config.Requests)
 	}
 	// Check the baseline before measuring, so that a wrong file is reported at once.
-	if err := c.loadBaseline(g, benchmark); err != nil {
+	if err := c.loadBaseline(in, benchmark); err != nil {
 		return err
 	}
 	if err := benchmark.Measure(ctx); err != nil {

@@ -22,7 +22,7 @@ func TestBenchWarnsAboutSize(t *testing.T) {
 			t.Fatal(err)
 		}
 		var stderr strings.Builder
-		if _, err := (kindFlag{}).loadFiles(&cli.Globals{Stderr: &stderr}, name); err != nil {
+		if _, err := (kindFlag{}).loadFiles(&inputs{Globals: &cli.Globals{Stderr: &stderr}}, name); err != nil {
 			t.Fatal(err)
 		}
 		if got := strings.Contains(stderr.String(), "exceeds the maximum limit of 8192"); got != wantWarning {

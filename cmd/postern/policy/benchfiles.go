@@ -8,7 +8,7 @@ import (
 )
 
 // loadConfig reads the policies and requests that the flags name.
-func (c *benchCmd) loadConfig(g *cli.Globals) (config policybench.Config, err error) {
+func (c *benchCmd) loadConfig(in *inputs) (config policybench.Config, err error) {
 	config = policybench.Config{
 		SameFile:     c.repeatsOldPolicy(),
 		Workloads:    c.Workload,
@@ -20,28 +20,28 @@ func (c *benchCmd) loadConfig(g *cli.Globals) (config policybench.Config, err er
 		MaxSlowdown:  (*float64)(c.MaxSlowdown),
 		MaxTime:      c.MaxTime,
 		Accept:       c.Accept,
-		Logf:         func(format string, args ...any) { cli.Fprintf(g.Stderr, format+"\n", args...) },
-		Progress:     benchProgress(g),
+		Logf:         func(format string, args ...any) { cli.Fprintf(in.Stderr, format+"\n", args...) },
+		Progress:     benchProgress(in.Globals),
 	}
 	if config.Binding, err = policybench.ParseBinding(c.Bind); err != nil {
 		return config, err
 	}
-	if config.Policies, err = c.loadFiles(g, c.Policy...); err != nil {
+	if config.Policies, err = c.loadFiles(in, c.Policy...); err != nil {
 		return config, err
 	}
 	if c.EndpointPolicy != "" {
-		files, err := kindFlag{Kind: "endpoint"}.loadFiles(g, c.EndpointPolicy)
+		files, err := kindFlag{Kind: "endpoint"}.loadFiles(in, c.EndpointPolicy)
 		if err != nil {
 			return config, err
 		}
 		config.Endpoint = files[0]
 	}
-	if config.Identities, err = (kindFlag{Kind: "identity"}).loadFiles(g, c.IdentityPolicy...); err != nil {
+	if config.Identities, err = (kindFlag{Kind: "identity"}).loadFiles(in, c.IdentityPolicy...); err != nil {
 		return config, err
 	}
 	switch {
 	case c.Requests != "":
-		config.Requests, err = loadQueries(g, c.Requests)
+		config.Requests, err = loadQueries(in, c.Requests)
 	case c.combines():
 		// A request that is generated for one policy is usually denied by another, which skips the remaining policies.
 		err = cli.Usagef("--endpoint-policy and --identity-policy need --requests, with requests that reach each policy")
@@ -58,14 +58,14 @@ func (c *benchCmd) loadConfig(g *cli.Globals) (config policybench.Config, err er
 }
 
 // loadFiles reads policies of the flag's kind. It warns about the problems that loadSavable tolerates, such as the size.
-func (f kindFlag) loadFiles(g *cli.Globals, names ...string) (files []*policybench.Policy, err error) {
+func (f kindFlag) loadFiles(in *inputs, names ...string) (files []*policybench.Policy, err error) {
 	for _, name := range names {
-		loaded, err := f.loadSavable(g, name)
+		loaded, err := f.loadSavable(in, name)
 		if err != nil {
 			return nil, err
 		}
 		for _, problem := range f.problemsOf(loaded) {
-			cli.Fprintf(g.Stderr, "warning: %s: AWS would refuse this policy: %s\n", name, problem)
+			cli.Fprintf(in.Stderr, "warning: %s: AWS would refuse this policy: %s\n", name, problem)
 		}
 		file, err := policybench.NewPolicy(name, loaded.doc, f.orThatOf(loaded).of(loaded.doc))
 		if err != nil {
@@ -78,11 +78,11 @@ func (f kindFlag) loadFiles(g *cli.Globals, names ...string) (files []*policyben
 }
 
 // loadBaseline gives the benchmark the runs of --baseline, if that flag is set.
-func (c *benchCmd) loadBaseline(g *cli.Globals, benchmark *policybench.Benchmark) error {
+func (c *benchCmd) loadBaseline(in *inputs, benchmark *policybench.Benchmark) error {
 	if c.Baseline == "" {
 		return nil
 	}
-	text, err := readInput(g, c.Baseline)
+	text, err := in.read(c.Baseline)
 	if err != nil {
 		return cli.Usagef("--baseline: %w", err)
 	}

@@ -15,6 +15,7 @@ type checkCmd struct {
 	Files  []string `arg:"" name:"file" help:"Files with one policy each; - is standard input."`
 	Kind   string   `enum:"auto,resource,private,endpoint,identity" default:"auto" help:"What the policies are attached to: an EDGE or REGIONAL API (resource), a PRIVATE API (private), a VPC endpoint (endpoint), or users and roles (identity). By default private if a condition is about a VPC or endpoint, otherwise resource."`
 	Strict bool     `help:"Exit with 1 on warnings, too."`
+	varFlag
 }
 
 // Help is shown by `postern policy check --help`.
@@ -55,18 +56,23 @@ type checkJSON struct {
 	Size       int           `json:"size"`
 	Limit      int           `json:"limit"`
 	Findings   []findingJSON `json:"findings"`
+	// Placeholders names the placeholders of a policy that has findings.
+	Placeholders []string `json:"placeholders,omitempty"`
 
 	// guessed is true if the kind was inferred from the policy.
 	guessed bool
 }
 
-func (c *checkCmd) Run(g *cli.Globals) error {
+func (c *checkCmd) Run(g *cli.Globals) error { return c.withInputs(g, c.run) }
+
+func (c *checkCmd) run(in *inputs) error {
+	g := in.Globals
 	if err := once(c.Files...); err != nil {
 		return err
 	}
 	failed := false
 	for _, name := range c.Files {
-		text, err := readInput(g, name)
+		text, err := in.read(name)
 		if err != nil {
 			return err
 		}
@@ -84,8 +90,8 @@ func (c *checkCmd) Run(g *cli.Globals) error {
 	return nil
 }
 
-func (c *checkCmd) check(name string, text []byte) checkJSON {
-	answer := checkJSON{File: name, Kind: c.Kind, OK: true, Findings: []findingJSON{}}
+func (c *checkCmd) check(name string, text []byte) (answer checkJSON) {
+	answer = checkJSON{File: name, Kind: c.Kind, OK: true, Findings: []findingJSON{}}
 	add := func(severity string, problems ...policy.Problem) {
 		for _, p := range firstProblems(problems) {
 			answer.Findings = append(answer.Findings, findingJSON{severity, p.Line, p.Column, p.Path, p.Message})
@@ -93,6 +99,11 @@ func (c *checkCmd) check(name string, text []byte) checkJSON {
 		answer.OK = answer.OK && (len(problems) == 0 || severity == "warning" && !c.Strict)
 	}
 	file, err := parsePolicy(name, text, policy.Parse)
+	defer func() {
+		if len(answer.Findings) > 0 {
+			answer.Placeholders = file.Placeholders()
+		}
+	}()
 	doc := file.doc
 	if answer.Kind == "auto" && file.Kind != "" {
 		answer.Kind = file.Kind
@@ -141,6 +152,9 @@ func (a *checkJSON) print(g *cli.Globals) {
 		}
 		p := policy.Problem{Path: f.Path, Message: f.Message}
 		cli.Fprintf(g.Stdout, "%s: %s: %s\n", at, f.Severity, p)
+	}
+	if len(a.Placeholders) > 0 {
+		cli.Fprintf(g.Stdout, "%s: %s\n", a.File, askForValues(a.Placeholders))
 	}
 	if a.guessed {
 		cli.Fprintf(g.Stderr, "%s: checked as the policy of a private API, since a condition is about a VPC or endpoint; for another one use --kind.\n", a.File)

@@ -26,6 +26,7 @@ type diffCmd struct {
 	OnlyPolicies  bool     `help:"Compare only the policies, even if both files describe a whole API."`
 	ExitCode      bool     `name:"exit-code" help:"Exit with 1 unless it is proven that no caller's access changes."`
 	kindFlag
+	varFlag
 }
 
 // Help is shown by `postern policy diff --help`.
@@ -50,8 +51,13 @@ allowed and 32 denied requests of each stage.`
 const onlyPolicies = "To compare only the policies, add --only-policies."
 
 func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
+	return c.withInputs(g, func(in *inputs) error { return c.run(ctx, in) })
+}
+
+func (c *diffCmd) run(ctx context.Context, in *inputs) error {
+	g := in.Globals
 	if c.Live != "" {
-		return c.live(ctx, g)
+		return c.live(ctx, in)
 	}
 	if c.New == "" {
 		return cli.Usagef("policy diff: two files must be given, or one with --live")
@@ -59,11 +65,11 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err := once(c.Old, c.New, c.Context); err != nil {
 		return err
 	}
-	oldFile, err := c.loadSide(g, c.Old)
+	oldFile, err := c.loadSide(in, c.Old)
 	if err != nil {
 		return err
 	}
-	newFile, err := c.loadSide(g, c.New)
+	newFile, err := c.loadSide(in, c.New)
 	if err != nil {
 		return err
 	}
@@ -75,7 +81,7 @@ func (c *diffCmd) Run(ctx context.Context, g *cli.Globals) error {
 	options := diff.Options{Under: under, Anonymous: c.Anonymous}
 	found := newMistakes(g, c.Context, old, changed)
 	if c.Context != "" {
-		text, err := readInput(g, c.Context)
+		text, err := in.read(c.Context)
 		if err != nil {
 			return err
 		}
@@ -205,8 +211,8 @@ func (c *diffCmd) attachment(g *cli.Globals, old, changed policyFile) *diff.Atta
 }
 
 // loadSide reads one of the compared policies. An API without a policy is the same as an empty file.
-func (c *diffCmd) loadSide(g *cli.Globals, name string) (policyFile, error) {
-	file, err := loadFile(g, name)
+func (c *diffCmd) loadSide(in *inputs, name string) (policyFile, error) {
+	file, err := loadFile(in, name)
 	switch {
 	case errors.Is(err, apifile.ErrNoPolicy):
 		return file, nil
@@ -216,11 +222,12 @@ func (c *diffCmd) loadSide(g *cli.Globals, name string) (policyFile, error) {
 	return file, c.savable(name, file)
 }
 
-func (c *diffCmd) live(ctx context.Context, g *cli.Globals) error {
+func (c *diffCmd) live(ctx context.Context, in *inputs) error {
+	g := in.Globals
 	if c.New != "" || c.Context != "" || c.Under != "" || c.Anonymous || len(c.Authorization) > 0 {
 		return cli.Usagef("--live compares one policy with that of the stage, on real requests: give only its file")
 	}
-	file, err := loadFile(g, c.Old)
+	file, err := loadFile(in, c.Old)
 	if err != nil {
 		return err
 	}

@@ -27,12 +27,12 @@ func (f *requestFlags) stated() bool {
 }
 
 // queries returns the requests that the flags describe or name.
-func (f *requestFlags) queries(g *cli.Globals) ([]*policy.Query, error) {
+func (f *requestFlags) queries(in *inputs) ([]*policy.Query, error) {
 	switch {
 	case f.Request != "" && f.stated():
 		return nil, cli.Usagef("--request can't be used together with --principal, --action, --resource or --context")
 	case f.Request != "":
-		return loadQueries(g, f.Request)
+		return loadQueries(in, f.Request)
 	case f.Resource == "":
 		return nil, cli.Usagef("one of --request FILE and --resource ARN must be given")
 	}
@@ -58,6 +58,7 @@ func (f *requestFlags) queries(g *cli.Globals) ([]*policy.Query, error) {
 type evalCmd struct {
 	policyFlag
 	kindFlag
+	varFlag
 	requestFlags
 	Batch    bool `help:"Read a policy and a request from each line of standard input: {\"id\":N,\"policy\":{…},\"request\":{…}}."`
 	ExitCode bool `name:"exit-code" help:"Exit with 1 unless every request is allowed, and with 2 if a request is one that no edge could see."`
@@ -97,11 +98,16 @@ type evalJSON struct {
 }
 
 func (c *evalCmd) Run(ctx context.Context, g *cli.Globals) error {
+	return c.withInputs(g, func(in *inputs) error { return c.run(ctx, in) })
+}
+
+func (c *evalCmd) run(ctx context.Context, in *inputs) error {
+	g := in.Globals
 	if err := c.take(); err != nil {
 		return err
 	}
 	if c.Batch {
-		if c.Policy != "" || c.ExitCode || c.Request != "" || c.stated() {
+		if c.Policy != "" || c.ExitCode || c.Request != "" || c.stated() || len(c.Var) > 0 {
 			return cli.Usagef("--batch reads policies and requests from standard input, and can't be used together with other flags")
 		}
 		return jsonlines.Run(ctx, textfile.NewReader(g.Stdin), g.Stdout)
@@ -112,14 +118,14 @@ func (c *evalCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err := once(c.Policy, c.Request); err != nil {
 		return err
 	}
-	program, err := c.load(g, c.Policy)
+	program, err := c.load(in, c.Policy)
 	if err != nil {
 		return err
 	}
 	if c.Request != "" && !c.stated() {
-		return c.replay(ctx, g, program)
+		return c.replay(ctx, in, program)
 	}
-	queries, err := c.queries(g)
+	queries, err := c.queries(in)
 	if err != nil {
 		return err
 	}
@@ -144,13 +150,14 @@ func (c *evalCmd) exit(allowed bool, found *mistakes) error {
 }
 
 // replay evaluates the requests of a file, which may be larger than memory.
-func (c *evalCmd) replay(ctx context.Context, g *cli.Globals, program *policy.Program) error {
-	in, closeFile, err := openInput(g, c.Request)
+func (c *evalCmd) replay(ctx context.Context, in *inputs, program *policy.Program) error {
+	g := in.Globals
+	file, closeFile, err := in.open(c.Request)
 	if err != nil {
 		return err
 	}
 	defer closeFile()
-	lines, err := requestLines(in)
+	lines, err := requestLines(in.filled(file))
 	if err != nil {
 		return fmt.Errorf("%s: %w", c.Request, err)
 	}

@@ -14,6 +14,7 @@ type explainCmd struct {
 	Limit    uint32 `help:"Without a policy: how many denials to list; 50 by default, at most 200." placeholder:"N"`
 	policyFlag
 	kindFlag
+	varFlag
 	requestFlags
 }
 
@@ -31,6 +32,11 @@ Examples:
 }
 
 func (c *explainCmd) Run(ctx context.Context, g *cli.Globals) error {
+	return c.withInputs(g, func(in *inputs) error { return c.run(ctx, in) })
+}
+
+func (c *explainCmd) run(ctx context.Context, in *inputs) error {
+	g := in.Globals
 	if err := c.take(); err != nil {
 		return err
 	}
@@ -49,11 +55,11 @@ func (c *explainCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err := once(c.Policy, c.Request); err != nil {
 		return err
 	}
-	queries, err := c.queries(g)
+	queries, err := c.queries(in)
 	if err != nil {
 		return err
 	}
-	program, err := c.load(g, c.Policy)
+	program, err := c.load(in, c.Policy)
 	if err != nil {
 		return err
 	}

@@ -14,14 +14,14 @@ import (
 // policyFile is a parsed policy. doc is nil if the file is empty.
 type policyFile struct {
 	doc *policy.Document
-	apifile.Attachment
+	apifile.Policy
 }
 
 // parsePolicy parses the policy in a file's text.
 func parsePolicy(name string, text []byte, parse func([]byte) (*policy.Document, error)) (policyFile, error) {
 	found, err := apifile.Find(text)
 	if err != nil {
-		return policyFile{Attachment: found.Attachment}, fmt.Errorf("%s: %w", name, err)
+		return policyFile{Policy: found}, fmt.Errorf("%s: %w", name, err)
 	}
 	doc, err := parse(found.JSON)
 	if err != nil {
@@ -30,7 +30,7 @@ func parsePolicy(name string, text []byte, parse func([]byte) (*policy.Document,
 	if holdsNoPolicy := bytes.Equal(found.JSON, text); err != nil && holdsNoPolicy {
 		err = cmp.Or(cli.PolicyFile.Check(name, text), err)
 	}
-	return policyFile{doc: doc, Attachment: found.Attachment}, err
+	return policyFile{doc: doc, Policy: found}, err
 }
 
 // kindFlag says what a policy is attached to.
@@ -92,8 +92,8 @@ func (f *policyFlag) take() error {
 }
 
 // loadSavable reads the policy in a file. A policy that cannot be saved is an error, because its decisions could never apply.
-func (f kindFlag) loadSavable(g *cli.Globals, name string) (policyFile, error) {
-	file, err := loadFile(g, name)
+func (f kindFlag) loadSavable(in *inputs, name string) (policyFile, error) {
+	file, err := loadFile(in, name)
 	if err != nil {
 		return policyFile{}, err
 	}
@@ -104,8 +104,8 @@ func (f kindFlag) loadSavable(g *cli.Globals, name string) (policyFile, error) {
 }
 
 // load reads and compiles the policy in a file.
-func (f kindFlag) load(g *cli.Globals, name string) (*policy.Program, error) {
-	file, err := f.loadSavable(g, name)
+func (f kindFlag) load(in *inputs, name string) (*policy.Program, error) {
+	file, err := f.loadSavable(in, name)
 	if err != nil {
 		return nil, err
 	}
@@ -141,7 +141,7 @@ func (f kindFlag) savable(name string, file policyFile) error {
 	if n := len(problems) - 1; n > 0 {
 		more = fmt.Sprintf(" (and %s)", cli.Counted(n, "more problem"))
 	}
-	return fmt.Errorf("%s: this policy can't be saved: %s%s", name, problems[0], more)
+	return file.withPlaceholders(fmt.Errorf("%s: this policy can't be saved: %s%s", name, problems[0], more))
 }
 
 // maxSize returns the size limit of the file's policy.
@@ -177,22 +177,25 @@ func firstProblems(all []policy.Problem) []policy.Problem {
 }
 
 // loadFile reads the policy in a file, and warns about the errors that would make a command's result misleading.
-func loadFile(g *cli.Globals, name string) (policyFile, error) {
-	text, err := readInput(g, name)
+func loadFile(in *inputs, name string) (policyFile, error) {
+	text, err := in.read(name)
 	if err != nil || len(bytes.TrimSpace(text)) == 0 {
 		return policyFile{}, err
 	}
 	file, err := parsePolicy(name, text, policy.ParseGeneral)
 	if err != nil {
-		return file, err
+		return file, file.withPlaceholders(err)
 	}
 	_, warnings := file.doc.Validate(kindFlag{}.of(file.doc))
 	warnings = slices.DeleteFunc(warnings, func(p policy.Problem) bool { return p.Class != policy.AbsentVariable })
 	for _, warning := range firstProblems(warnings) {
-		cli.Fprintf(g.Stderr, "warning: %s:%s\n", name, warning)
+		cli.Fprintf(in.Stderr, "warning: %s:%s\n", name, warning)
+	}
+	if len(warnings) > 0 && len(file.Placeholders()) > 0 {
+		cli.Fprintf(in.Stderr, "warning: %s: %s\n", name, askForValues(file.Placeholders()))
 	}
 	for _, warning := range firstProblems(file.foreignStatements()) {
-		cli.Fprintf(g.Stderr, "warning: %s: %s\n", name, warning)
+		cli.Fprintf(in.Stderr, "warning: %s: %s\n", name, warning)
 	}
 	return file, nil
 }

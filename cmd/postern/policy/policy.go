@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/dataplane/policy"
@@ -24,37 +23,6 @@ type Commands struct {
 	Diff     diffCmd     `cmd:"" help:"Show what a changed policy newly allows and denies."`
 	Bench    benchCmd    `cmd:"" help:"Measure how fast a policy is evaluated."`
 	Template templateCmd `cmd:"" help:"Print a template of a resource policy for a private API."`
-}
-
-// maxInputFile is the maximum size of a file, or of standard input, that is
-// read as a whole. A policy of ten thousand statements takes about a fifth of
-// it.
-const maxInputFile = 16 << 20
-
-// openInput opens a file for reading as text. "-" means standard input.
-func openInput(g *cli.Globals, name string) (in io.Reader, closeFile func(), err error) {
-	if name == "-" {
-		return textfile.NewReader(g.Stdin), func() {}, nil
-	}
-	f, err := os.Open(name)
-	if err != nil {
-		return nil, nil, err
-	}
-	return textfile.NewReader(f), func() { _ = f.Close() }, nil
-}
-
-// readInput reads a whole file.
-func readInput(g *cli.Globals, name string) ([]byte, error) {
-	in, closeFile, err := openInput(g, name)
-	if err != nil {
-		return nil, err
-	}
-	defer closeFile()
-	text, err := textfile.ReadAll(in, maxInputFile)
-	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", name, err)
-	}
-	return text, nil
 }
 
 // requestLines returns a reader that yields one JSON request per line. It also accepts multi-line requests
@@ -140,16 +108,16 @@ func once(names ...string) error {
 }
 
 // loadQueries reads all requests of a file.
-func loadQueries(g *cli.Globals, name string) ([]*policy.Query, error) {
-	text, err := readInput(g, name)
+func loadQueries(in *inputs, name string) ([]*policy.Query, error) {
+	text, err := in.read(name)
 	if err != nil {
 		return nil, err
 	}
-	in, err := requestLines(bytes.NewReader(text))
+	lines, err := requestLines(bytes.NewReader(text))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	if text, err = io.ReadAll(in); err != nil {
+	if text, err = io.ReadAll(lines); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	var queries []*policy.Query
