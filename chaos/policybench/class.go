@@ -100,6 +100,18 @@ func (s *subject) pairWithPolicy(old *subject, processors int) (pairs []pair) {
 	return slices.Insert(pairs, 0, pair{now: s.seriesOf("", processors), old: []*series{old.seriesOf("", processors)}})
 }
 
+// pairOwnClasses pairs each of the subject's classes with the same requests under the first policy, which may be the subject.
+// The classes therefore do not depend on the order of the policies.
+func (s *subject) pairOwnClasses(first *subject, processors int) []pair {
+	pairs := s.pairWithBaseline(nil, processors)
+	for i, p := range pairs {
+		if s != first {
+			pairs[i].old = []*series{first.seriesFor(p.now.members, processors, false)}
+		}
+	}
+	return pairs
+}
+
 // pairWithBaseline pairs each class with its saved runs. The baseline may be nil.
 func (s *subject) pairWithBaseline(baseline *savedRuns, processors int) (pairs []pair) {
 	all := pair{now: s.seriesOf("", processors), old: baseline.find(s, "", processors)}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/posternhq/postern/chaos/estimate"
 	"github.com/posternhq/postern/internal/display/wording"
@@ -41,12 +42,16 @@ type Report struct {
 	Comparisons []Comparison    `json:"comparisons"`
 	Verdict     string          `json:"verdict,omitempty"`
 	Evidence    evidence.Result `json:"evidence"`
+
+	// maxTime and maxSlowdown are as in Config.
+	maxTime     *time.Duration
+	maxSlowdown *float64
 }
 
 // compare compares each new policy with the old policy, or else each subject with the baseline, which may be
 // nil. It adds its requirements to those in result.
 func (c *Config) compare(subjects []*subject, baseline *savedRuns, result evidence.Result) Report {
-	all := Report{Evidence: result}
+	all := Report{Evidence: result, maxTime: c.MaxTime, maxSlowdown: c.MaxSlowdown}
 	measured := all.Evidence.Require("Every run measured the time of a decision").Routine()
 	for _, s := range subjects {
 		if slices.ContainsFunc(s.series, (*series).unmeasured) {
@@ -57,7 +62,13 @@ func (c *Config) compare(subjects []*subject, baseline *savedRuns, result eviden
 	}
 	var oldPolicy *subject
 	if len(c.Policies) > 1 {
-		oldPolicy, subjects = subjects[0], subjects[1:]
+		oldPolicy = subjects[0]
+		if !c.judgesEachPolicy() {
+			subjects = subjects[1:]
+		}
+		if c.MaxTime != nil && c.MaxSlowdown != nil {
+			all.Evidence.Exclude("%s is only the baseline of --max-slowdown, so --max-time does not apply to it.", oldPolicy.facts.Policy)
+		}
 		const unchanged = "No change of the policy was measured, because the same file is given twice."
 		switch {
 		case c.SameFile && c.MaxSlowdown != nil:
@@ -99,13 +110,19 @@ func (c *Config) compare(subjects []*subject, baseline *savedRuns, result eviden
 	return all
 }
 
+// judgesEachPolicy reports whether the first of several policies is more than the baseline of the others.
+func (c *Config) judgesEachPolicy() bool { return c.MaxTime != nil && c.MaxSlowdown == nil }
+
 // pairs returns the series of a subject that are judged. first is the old policy if there are several policies.
 func (c *Config) pairs(s, first *subject, baseline *savedRuns) (pairs []pair) {
 	for _, processors := range s.processors() {
-		if len(c.Policies) > 1 {
-			pairs = append(pairs, s.pairWithPolicy(first, processors)...)
-		} else {
+		switch {
+		case len(c.Policies) < 2:
 			pairs = append(pairs, s.pairWithBaseline(baseline, processors)...)
+		case c.judgesEachPolicy():
+			pairs = append(pairs, s.pairOwnClasses(first, processors)...)
+		default:
+			pairs = append(pairs, s.pairWithPolicy(first, processors)...)
 		}
 	}
 	return pairs

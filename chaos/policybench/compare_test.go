@@ -62,6 +62,34 @@ func TestLimits(t *testing.T) {
 	}
 }
 
+// The order of the policies matters only beside --max-slowdown.
+func TestEveryPolicyIsJudged(t *testing.T) {
+	policyOf := func(name string, ns float64) *subject {
+		runs := seriesOf(0, ns, ns, ns, ns, ns, ns)
+		runs.members = []int{0}
+		return &subject{facts: Summary{Policy: name}, decided: []Class{Allowed}, series: []*series{runs}}
+	}
+	slow := policyOf("slow.json", 200)
+	fast := policyOf("fast.json", 50)
+	for _, c := range []struct {
+		subjects []*subject
+		slowdown *float64
+		want     evidence.Status
+	}{
+		{[]*subject{slow, fast}, nil, evidence.Failed},
+		{[]*subject{fast, slow}, nil, evidence.Failed},
+		{[]*subject{fast, fast}, nil, evidence.Observed},
+		{[]*subject{slow, fast}, new(10.0), evidence.Observed},
+	} {
+		config := Config{Policies: make([]*Policy, 2), MaxSlowdown: c.slowdown, MaxTime: new(100 * time.Nanosecond)}
+		result := config.compare(c.subjects, nil, evidence.Result{}).Evidence
+		isCalledBaseline := strings.Contains(strings.Join(result.Scope, " "), "slow.json is only the baseline")
+		if result.Status() != c.want || isCalledBaseline != (c.slowdown != nil) {
+			t.Errorf("%s first: got %s with the scope %q", c.subjects[0].facts.Policy, result.Summary(), result.Scope)
+		}
+	}
+}
+
 func TestBaselineMustMatch(t *testing.T) {
 	six := seriesOf(0, 100, 100, 100, 100, 100, 100)
 	subjects := []*subject{{name: "W1", series: []*series{six}}, {name: "W2", series: []*series{six}}}

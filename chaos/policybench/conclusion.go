@@ -9,14 +9,17 @@ import (
 
 	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/evidence"
+	"github.com/posternhq/postern/internal/pattern"
 )
 
 // Conclusion returns the last line of a benchmark. A run without a limit has judged nothing, so it ends with what it has
 // measured.
 func (r Report) Conclusion(summaries []*Summary) string {
 	switch {
-	case r.Verdict != "" || r.Evidence.Status() != evidence.Observed:
+	case r.Evidence.Status() != evidence.Observed:
 		return r.Evidence.Summary()
+	case r.Verdict != "":
+		return r.describePass(summaries[len(summaries)-1].Policy)
 	case summaries[0].Policy != "":
 		return describePolicies(r.Comparisons, summaries[0], summaries[1:])
 	case len(r.Comparisons) > 0:
@@ -26,6 +29,27 @@ func (r Report) Conclusion(summaries []*Summary) string {
 	}
 	return describeScaling(summaries[0])
 }
+
+// describePass names the result that came closest to each limit. policy names the policy of comparisons that have no name.
+func (r Report) describePass(policy string) string {
+	nameOf := func(c Comparison) string { return cmp.Or(c.Workload, c.Policy, policy, "the policy") }
+	sentences := []string{"Passed."}
+	if r.maxTime != nil && len(r.Comparisons) > 0 {
+		slowest := slices.MaxFunc(r.Comparisons, func(a, b Comparison) int { return cmp.Compare(a.New.Center, b.New.Center) })
+		limit := durationUnit().ReplaceAllString(r.maxTime.String(), " $0")
+		sentences = append(sentences,
+			fmt.Sprintf("The slowest is %s with %s ns; the limit is %s.", nameOf(slowest), FormatNumber(slowest.New.Center), limit))
+	}
+	changed := slices.DeleteFunc(slices.Clone(r.Comparisons), func(c Comparison) bool { return c.Change == nil })
+	if r.maxSlowdown != nil && len(changed) > 0 {
+		worst := slices.MaxFunc(changed, func(a, b Comparison) int { return cmp.Compare(a.Change.Center, b.Change.Center) })
+		sentences = append(sentences,
+			fmt.Sprintf("The highest change is %+.1f%% for %s; the limit is %g%%.", worst.Change.Center, nameOf(worst), *r.maxSlowdown))
+	}
+	return strings.Join(sentences, " ")
+}
+
+var durationUnit = pattern.Lazy(`[nµm]?s$`)
 
 // describePolicies compares each new policy with the old policy, for the first number of cores.
 func describePolicies(comparisons []Comparison, old *Summary, others []*Summary) string {

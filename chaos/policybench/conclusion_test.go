@@ -2,6 +2,7 @@ package policybench
 
 import (
 	"testing"
+	"time"
 
 	"github.com/posternhq/postern/chaos/estimate"
 )
@@ -42,7 +43,10 @@ func TestConclusion(t *testing.T) {
 		{workloads, Report{Comparisons: []Comparison{rounded, {Workload: "W2"}}}, "No benchmark is measurably slower than the baseline."},
 		{files, Report{Comparisons: []Comparison{scattered}},
 			"new.json takes 1.35 times as long as old.json: their medians are 171 and 100 ns per decision, but " + HowChangeIsTaken + "."},
-		{files, Report{Verdict: "within"}, "Passed."},
+		{files, Report{Verdict: "within", Comparisons: []Comparison{changed("W1", -17), changed("W2", -20)}, maxTime: new(2 * time.Microsecond)},
+			"Passed. The slowest is W1 with 83.0 ns; the limit is 2 µs."},
+		{files, Report{Verdict: "within", Comparisons: []Comparison{{}, changed("", 2), changed("", -9)}, maxSlowdown: new(50.0)},
+			"Passed. The highest change is +2.0% for new.json; the limit is 50%."},
 	} {
 		test.report.Evidence.Require("Every run was measured").Observe("")
 		if got := test.report.Conclusion(test.summaries); got != test.want {

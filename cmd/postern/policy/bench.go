@@ -30,7 +30,7 @@ type benchCmd struct {
 	Save           string         `once:"" help:"Write all runs to this file in Go's benchmark format, for --baseline and for benchstat; - is standard output." placeholder:"FILE"`
 	Baseline       string         `once:"" help:"Compare with the runs that --save wrote to this file." placeholder:"FILE"`
 	MaxSlowdown    *cli.Percent   `help:"Exit with 1 if allowed or denied requests take on average this many percent more CPU time than with the old policy or in the baseline." placeholder:"PERCENT"`
-	MaxTime        *time.Duration `tiny:"" help:"Exit with 1 if allowed or denied requests take on average more CPU time than this, such as 500ns." placeholder:"DURATION"`
+	MaxTime        *time.Duration `tiny:"" help:"Exit with 1 if allowed or denied requests take on average more CPU time than this, such as 500ns. It applies to every file, except the first beside --max-slowdown." placeholder:"DURATION"`
 	Statements     bool           `help:"Also list the statements that take the most time, by Sid and line."`
 	SVG            string         `once:"" name:"svg" help:"Also write a chart to this file." placeholder:"FILE"`
 	Edge           bool           `help:"Measure through the edge of a temporary cluster: requests per second, latency and the policy's share of a request, compared with a policy that allows or denies everything."`
