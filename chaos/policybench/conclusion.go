@@ -19,7 +19,7 @@ func (r Report) Conclusion(summaries []*Summary) string {
 	case r.Evidence.Status() != evidence.Observed:
 		return r.Evidence.Summary()
 	case r.Verdict != "":
-		return r.describePass(summaries[len(summaries)-1].Policy)
+		return r.describePass(summaries)
 	case summaries[0].Policy != "":
 		return describePolicies(r.Comparisons, summaries[0], summaries[1:])
 	case len(r.Comparisons) > 0:
@@ -30,9 +30,11 @@ func (r Report) Conclusion(summaries []*Summary) string {
 	return describeScaling(summaries[0])
 }
 
-// describePass names the result that came closest to each limit. policy names the policy of comparisons that have no name.
-func (r Report) describePass(policy string) string {
-	nameOf := func(c Comparison) string { return cmp.Or(c.Workload, c.Policy, policy, "the policy") }
+// describePass names the result that came closest to each limit.
+func (r Report) describePass(summaries []*Summary) string {
+	nameOf := func(c Comparison) string {
+		return cmp.Or(c.Workload, c.Policy, summaries[len(summaries)-1].Policy, "the policy")
+	}
 	sentences := []string{"Passed."}
 	if r.maxTime != nil && len(r.Comparisons) > 0 {
 		slowest := slices.MaxFunc(r.Comparisons, func(a, b Comparison) int { return cmp.Compare(a.New.Center, b.New.Center) })

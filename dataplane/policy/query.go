@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -29,6 +30,31 @@ type Query struct {
 	// Principal can be omitted, and so can aws:ResourceAccount and aws:RequestedRegion
 	// for the resource of an API. If they are given, they override these values.
 	Context map[string]Values `json:"context,omitempty"`
+	// Expect is the decision that a test expects. It has no effect on the request.
+	Expect Expectation `json:"expect,omitempty"`
+}
+
+// Expectation is the expected decision of a policy on a Query. The zero value accepts any decision.
+type Expectation string
+
+// The expectations. ExpectDeny accepts both kinds of denial.
+const (
+	ExpectAllow        Expectation = "allow"
+	ExpectDeny         Expectation = "deny"
+	ExpectExplicitDeny Expectation = "explicit-deny"
+	ExpectImplicitDeny Expectation = "implicit-deny"
+)
+
+var expectedEffects = map[Expectation][]Effect{
+	ExpectAllow:        {Allow},
+	ExpectDeny:         {ExplicitDeny, Silent},
+	ExpectExplicitDeny: {ExplicitDeny},
+	ExpectImplicitDeny: {Silent},
+}
+
+// Accepts reports whether a decision's effect is the expected one.
+func (e Expectation) Accepts(effect Effect) bool {
+	return e == "" || slices.Contains(expectedEffects[e], effect)
 }
 
 // ParseQuery parses a Query from JSON. It is strict, since a misread request
@@ -71,6 +97,8 @@ func readQuery(text []byte, partial bool) (*Query, *Error) {
 			into, resource = &q.Resource, true
 		case "account":
 			into = &q.Account
+		case "expect":
+			into = (*string)(&q.Expect)
 		case "context":
 			if q.Context, err = p.parseContext(m.name, m.value); err != nil {
 				return nil, err
@@ -78,13 +106,16 @@ func readQuery(text []byte, partial bool) (*Query, *Error) {
 			continue
 		default:
 			return nil, p.src.errorf(m.name, m.offset,
-				"unknown member %q; a request has principal, action, resource, account and context", m.name)
+				"unknown member %q; a request has principal, action, resource, account, context and expect", m.name)
 		}
 		e, err := p.parseString(m.name, m.value)
 		if err != nil {
 			return nil, err
 		}
 		*into = e.text
+		if m.name == "expect" && expectedEffects[q.Expect] == nil {
+			return nil, p.src.errorf(m.name, m.offset, "%q: must be allow, deny, explicit-deny or implicit-deny", e.text)
+		}
 	}
 	if !resource && !partial {
 		return nil, p.src.errorf("", root.offset, "resource is missing")

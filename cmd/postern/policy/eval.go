@@ -61,7 +61,7 @@ type evalCmd struct {
 	varFlag
 	requestFlags
 	Batch    bool `help:"Read a policy and a request from each line of standard input: {\"id\":N,\"policy\":{…},\"request\":{…}}."`
-	ExitCode bool `name:"exit-code" help:"Exit with 1 unless every request is allowed, and with 2 if a request is one that no edge could see."`
+	ExitCode bool `name:"exit-code" help:"Exit with 1 unless every request is allowed or has its expected decision, and with 2 if a request is one that no edge could see."`
 }
 
 // Help is shown by `postern policy eval --help`.
@@ -74,13 +74,15 @@ Examples:
   postern policy eval policy.json --request requests.jsonl -o json
   postern policy eval --batch < questions.jsonl > answers.jsonl
 
-The exit code is 0 for every decision. With --exit-code, it is 1 if a request is denied, and otherwise 2 if a request
-has a warning, such as for a misspelt key.
+The exit code is 1 if a decision differs from the request's "expect", which is allow, deny, explicit-deny or
+implicit-deny. With --exit-code, a request without "expect" must be allowed. In both cases, the exit code is 2 instead
+of 0 if a request has a warning, such as for a misspelt key.
 
 A file contains one request, or any number with one on each line. A request is a JSON object, in which only resource
 is required:
 
-  {"principal": "ARN", "action": "execute-api:Invoke", "resource": "ARN", "account": "…", "context": {"KEY": "VALUE" or ["VALUE"]}}
+  {"principal": "ARN", "action": "execute-api:Invoke", "resource": "ARN", "account": "…",
+   "context": {"KEY": "VALUE" or ["VALUE"]}, "expect": "allow"}
 
 --batch prints one line for each input line, in the same order: {"id":N,"decision":"…","statement":I} or
 {"id":N,"error":"…"}. Only --batch evaluates a policy that cannot be saved, and it then adds the member problem.`
@@ -93,6 +95,9 @@ type evalJSON struct {
 	Statement *int   `json:"statement,omitempty"`
 	Sid       string `json:"sid,omitempty"`
 	Delegated bool   `json:"delegated,omitempty"`
+	// Expect is the request's expectation, and Unexpected is true if the decision differs from it.
+	Expect     policy.Expectation `json:"expect,omitempty"`
+	Unexpected bool               `json:"unexpected,omitempty"`
 	// Warnings lists the reasons why no edge could see the request.
 	Warnings []string `json:"warnings,omitempty"`
 }
@@ -136,17 +141,9 @@ func (c *evalCmd) run(ctx context.Context, in *inputs) error {
 	d := program.Eval(r)
 	found := newMistakes(g, "", program.Document())
 	cli.Raw(g.Stdout, decisionText(g, program.Document(), found)(0, queries[0], d)+"\n")
-	return c.exit(d.Effect == policy.Allow, found)
-}
-
-func (c *evalCmd) exit(allowed bool, found *mistakes) error {
-	switch {
-	case !c.ExitCode:
-		return nil
-	case !allowed:
-		return cli.ExitCouldNot
-	}
-	return found.exit()
+	var expected expectations
+	expected.check(0, queries[0], d)
+	return expected.exit(c.ExitCode, found)
 }
 
 // replay evaluates the requests of a file, which may be larger than memory.
@@ -157,19 +154,27 @@ func (c *evalCmd) replay(ctx context.Context, in *inputs, program *policy.Progra
 		return err
 	}
 	defer closeFile()
-	lines, err := requestLines(in.filled(file))
+	lines, firstLines, err := requestLines(in.filled(file))
 	if err != nil {
 		return fmt.Errorf("%s: %w", c.Request, err)
 	}
 	found := newMistakes(g, c.Request, program.Document())
-	totals, err := jsonlines.ReplayQueries(ctx, program, lines, g.Stdout, decisionText(g, program.Document(), found))
+	expected := expectations{g: g, file: c.Request}
+	describe := decisionText(g, program.Document(), found)
+	totals, err := jsonlines.ReplayLines(ctx, program, lines, g.Stdout, func(position, line int, q *policy.Query, d policy.Decision) string {
+		if firstLines != nil {
+			line = firstLines[position]
+		}
+		expected.check(line, q, d)
+		return describe(position, q, d)
+	})
 	switch {
 	case err != nil:
 		return fmt.Errorf("%s: %w", c.Request, err)
 	case totals.Requests == 0:
 		return fmt.Errorf("%s: contains no request", c.Request)
 	}
-	return c.exit(totals.Allowed == totals.Requests, found)
+	return expected.exit(c.ExitCode, found)
 }
 
 // inFile adds the position of a request in its file to an error. Without a
@@ -186,6 +191,8 @@ func decisionText(g *cli.Globals, doc *policy.Document, found *mistakes) func(in
 	if g.Output == "json" {
 		return func(position int, q *policy.Query, d policy.Decision) string {
 			answer := evalJSON{Request: position, Decision: jsonlines.Word(d.Effect), Delegated: d.Delegated}
+			answer.Expect = q.Expect
+			answer.Unexpected = !q.Expect.Accepts(d.Effect)
 			answer.Warnings = found.check(position, q)
 			if d.Statement >= 0 {
 				answer.Statement, answer.Sid = &d.Statement, doc.Sid(d.Statement)

@@ -18,7 +18,7 @@ const MaxLine = 16 << 20
 // line are reported in its answer.
 func Run(ctx context.Context, in io.Reader, out io.Writer) error {
 	var known policies
-	return each(ctx, in, out, func(line []byte) ([]byte, error) { return known.answer(line), nil })
+	return each(ctx, in, out, func(_ int, line []byte) ([]byte, error) { return known.answer(line), nil })
 }
 
 // Totals count the requests of a Replay.
@@ -42,13 +42,23 @@ func ReplayQueries(
 	ctx context.Context, program *policy.Program, in io.Reader, out io.Writer,
 	text func(position int, q *policy.Query, d policy.Decision) string,
 ) (Totals, error) {
+	return ReplayLines(ctx, program, in, out, func(position, _ int, q *policy.Query, d policy.Decision) string {
+		return text(position, q, d)
+	})
+}
+
+// ReplayLines is like ReplayQueries, but also passes the number of each request's line, counted from 1.
+func ReplayLines(
+	ctx context.Context, program *policy.Program, in io.Reader, out io.Writer,
+	text func(position, line int, q *policy.Query, d policy.Decision) string,
+) (Totals, error) {
 	var t Totals
-	err := each(ctx, in, out, func(line []byte) ([]byte, error) {
+	err := each(ctx, in, out, func(number int, line []byte) ([]byte, error) {
 		q, d, err := decide(program, line)
 		if err != nil {
 			return nil, err
 		}
-		answer := text(t.Requests, q, d) + "\n"
+		answer := text(t.Requests, number, q, d) + "\n"
 		t.Requests++
 		if d.Effect == policy.Allow {
 			t.Allowed++
@@ -60,7 +70,7 @@ func ReplayQueries(
 
 // each writes the answer to each line that is not blank. It returns when ctx ends, even if a
 // Read of in is still blocked.
-func each(ctx context.Context, in io.Reader, out io.Writer, answer func(line []byte) ([]byte, error)) error {
+func each(ctx context.Context, in io.Reader, out io.Writer, answer func(number int, line []byte) ([]byte, error)) error {
 	lines, ended := make(chan []byte, 64), make(chan error, 1)
 	go func() {
 		defer close(lines)
@@ -102,7 +112,7 @@ func each(ctx context.Context, in io.Reader, out io.Writer, answer func(line []b
 		if line = bytes.TrimSpace(line); len(line) == 0 {
 			continue
 		}
-		text, err := answer(line)
+		text, err := answer(number, line)
 		if err != nil {
 			return errors.Join(fmt.Errorf("line %d: %w", number, err), w.Flush())
 		}
