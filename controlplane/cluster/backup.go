@@ -67,10 +67,7 @@ func ReadStoppedNodeState(dir string) (*state.View, error) {
 // none. newest is the index of the newest snapshot, intact or not. unusable explains why any newer
 // snapshots could not be restored.
 func restoreNewestSnapshot(dir string, f *fsm.FSM) (at, newest uint64, unusable, err error) {
-	snapshots, err := OpenSnapshots(dir, hclog.NewNullLogger())
-	if err != nil {
-		return 0, 0, nil, err
-	}
+	snapshots := readSnapshots(dir)
 	kept, err := snapshots.List()
 	if err != nil {
 		return 0, 0, nil, fmt.Errorf("list the raft snapshots: %w", err)

@@ -1,7 +1,10 @@
 package cluster
 
 import (
+	"crypto/sha256"
 	"errors"
+	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -43,9 +46,13 @@ func TestRestoredFolder(t *testing.T) {
 	if _, err := Restore(dir, "n1", voters, v, RestoreOptions{}, addNothing); err == nil || !strings.Contains(err.Error(), "already") {
 		t.Errorf("a directory with data was replaced: %v", err)
 	}
+	before := fingerprint(t, dir)
 	back, err := ReadStoppedNodeState(dir)
 	if err != nil {
 		t.Fatal(err)
+	}
+	if after := fingerprint(t, dir); !maps.Equal(before, after) {
+		t.Errorf("reading has changed the directory from %v to %v", before, after)
 	}
 	want, err := v.WithUnknownLeases(0)
 	if err != nil {
@@ -90,6 +97,25 @@ func TestRestoreIndex(t *testing.T) {
 			t.Errorf("after %d: %d", saved, next)
 		}
 	}
+}
+
+// fingerprint returns the time of modification and a hash of each file below a directory.
+func fingerprint(t *testing.T, dir string) map[string]string {
+	t.Helper()
+	all := map[string]string{}
+	err := filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
+		if err != nil {
+			return err
+		}
+		// A directory has no content.
+		content, _ := os.ReadFile(path)
+		all[path] = fmt.Sprintf("%v %.4x", info.ModTime(), sha256.Sum256(content))
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return all
 }
 
 func addNothing(string) error { return nil }

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
@@ -57,6 +58,26 @@ func openBolt(path string, disk *fault.Set) (LogStore, error) {
 	return log, nil
 }
 
+// readBolt opens the log in a file that exists. It writes nothing, so the file can be on a read-only mount.
+func readBolt(path string) (LogStore, error) {
+	if err := verifyBoltFile(path); err != nil {
+		return nil, fmt.Errorf("open %s: %w", path, err)
+	}
+	var log LogStore = memoryLog{raft.NewInmemStore()}
+	// bbolt would have to initialize an empty file.
+	if info, err := os.Stat(path); err != nil || info.Size() > 0 {
+		store, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &bbolt.Options{Timeout: time.Second, ReadOnly: true}})
+		if err != nil {
+			return nil, fmt.Errorf("open %s: %w", path, err)
+		}
+		log = checksummedStableStore{store}
+	}
+	if _, err := checkNotTruncated(log, path+endSuffix); err != nil {
+		return nil, errors.Join(fmt.Errorf("open %s: %w", path, err), log.Close())
+	}
+	return log, nil
+}
+
 // verifyBoltFile finds damage that would crash the process or silently hide data. bbolt maps the file
 // into memory, follows references between its pages without checking them, and panics at keys that
 // are out of order. verifyBoltFile reads the tree, the keys, and the term and vote, but no log entries.
@@ -64,7 +85,7 @@ func verifyBoltFile(path string) error {
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	unlock, err := lockfile.Lock(path)
+	unlock, err := lockfile.LockToRead(path)
 	if err != nil {
 		return err
 	}

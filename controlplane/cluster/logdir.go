@@ -40,9 +40,9 @@ type lockedLog struct {
 // Close implements io.Closer.
 func (l *lockedLog) Close() error { return errors.Join(l.LogStore.Close(), l.unlock()) }
 
-// openWithDirLock locks the node's directory for this process and then calls open.
-func openWithDirLock(dir string, open func() (LogStore, error)) (LogStore, error) {
-	unlock, err := lockfile.Lock(filepath.Join(dir, lockName))
+// openWithDirLock locks the node's directory with lock, and then calls open.
+func openWithDirLock(dir string, lock func(name string) (func() error, error), open func() (LogStore, error)) (LogStore, error) {
+	unlock, err := lock(filepath.Join(dir, lockName))
 	if err != nil {
 		return nil, fmt.Errorf("open directory %s: %w", dir, err)
 	}
@@ -58,7 +58,7 @@ func OpenLog(dir string) (LogStore, error) { return openLog(dir, nil) }
 
 // openLog opens the log in a node's folder, or creates it. It converts the log of an earlier version.
 func openLog(dir string, disk *fault.Set) (LogStore, error) {
-	return openWithDirLock(dir, func() (LogStore, error) {
+	return openWithDirLock(dir, lockfile.Lock, func() (LogStore, error) {
 		if err := migrateLegacyLog(dir, disk); err != nil {
 			return nil, err
 		}
@@ -66,15 +66,14 @@ func openLog(dir string, disk *fault.Set) (LogStore, error) {
 	})
 }
 
-// openStoppedNodeLog opens the log of a stopped node. Unlike openLog, it leaves an earlier version's log
-// unchanged.
+// openStoppedNodeLog opens the log of a stopped node. Unlike openLog, it writes nothing.
 func openStoppedNodeLog(dir string) (LogStore, error) {
-	return openWithDirLock(dir, func() (LogStore, error) {
+	return openWithDirLock(dir, lockfile.LockToRead, func() (LogStore, error) {
 		switch used, err := hasBoltLog(dir); {
 		case err != nil:
 			return nil, err
 		case used:
-			return openBolt(filepath.Join(dir, logName), nil)
+			return readBolt(filepath.Join(dir, logName))
 		case !exists(filepath.Join(dir, legacyLogDirName)):
 			return nil, fmt.Errorf("the log of the node is missing: %s", filepath.Join(dir, logName))
 		}
@@ -148,7 +147,7 @@ func hasBoltLog(dir string) (bool, error) {
 	if !exists(filepath.Join(dir, legacyLogDirName)) {
 		return true, nil
 	}
-	log, err := openBolt(name, nil)
+	log, err := readBolt(name)
 	if err != nil {
 		return false, err
 	}
@@ -158,7 +157,7 @@ func hasBoltLog(dir string) (bool, error) {
 		return false, err
 	}
 	term, err := log.Get([]byte(keyCurrentTerm))
-	if errors.Is(err, raftboltdb.ErrKeyNotFound) {
+	if errors.Is(err, raftboltdb.ErrKeyNotFound) || last == 0 && len(term) == 0 {
 		return false, nil
 	} else if err != nil {
 		return false, err

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"io"
+	"io/fs"
 	"os"
 	"sync"
 
@@ -37,35 +37,39 @@ type lastIndexLog struct {
 // openLastIndexLog wraps a log in a lastIndexLog, which records the last index in the file at path. It returns
 // ErrDamaged if the log ends before the recorded index.
 func openLastIndexLog(log LogStore, path string) (LogStore, error) {
+	isOutdated, err := checkNotTruncated(log, path)
+	if err != nil {
+		return nil, err
+	}
 	file, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, err
 	}
 	l := &lastIndexLog{LogStore: log, file: file}
-	if err := l.checkNotTruncated(); err != nil {
-		return nil, errors.Join(err, file.Close())
+	if isOutdated {
+		if err := l.lowerLastIndexAndSync(0); err != nil {
+			return nil, errors.Join(err, file.Close())
+		}
 	}
 	return l, nil
 }
 
-func (l *lastIndexLog) checkNotTruncated() error {
-	last, err := l.LastIndex()
+// checkNotTruncated returns ErrDamaged if a log ends before the index that the file at path records. An empty log is not
+// damaged, because older versions of Postern empty the log when they install a snapshot, without updating that file.
+// isOutdated is true in that case.
+func checkNotTruncated(log LogStore, path string) (isOutdated bool, err error) {
+	last, err := log.LastIndex()
 	if err != nil {
-		return err
+		return false, err
 	}
-	marked, err := l.readRecordedLastIndex()
+	marked, err := readRecordedLastIndex(path)
 	if err != nil {
-		return err
+		return false, err
 	}
-	switch {
-	case last >= marked:
-		return nil
-	case last == 0:
-		// An empty log is not damage: older versions of Postern empty the log when they install a snapshot,
-		// without updating the recorded last index. Reset that record.
-		return l.lowerLastIndexAndSync(0)
+	if last > 0 && last < marked {
+		return false, fmt.Errorf("%w: the log ends at index %d, but had entries up to index %d", ErrDamaged, last, marked)
 	}
-	return fmt.Errorf("%w: the log ends at index %d, but had entries up to index %d", ErrDamaged, last, marked)
+	return last < marked, nil
 }
 
 // The file contains the index and a CRC-32 of the index.
@@ -76,16 +80,15 @@ const (
 
 // readRecordedLastIndex returns the last index that the file records. It returns 0, which every log satisfies, if the record
 // is missing or corrupt.
-func (l *lastIndexLog) readRecordedLastIndex() (uint64, error) {
-	var mark [markSize]byte
-	_, err := l.file.ReadAt(mark[:], 0)
-	if errors.Is(err, io.EOF) {
-		return 0, nil
-	}
-	if err != nil || binary.BigEndian.Uint32(mark[markIndexSize:]) != crc32.ChecksumIEEE(mark[:markIndexSize]) {
+func readRecordedLastIndex(path string) (uint64, error) {
+	mark, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return 0, err
 	}
-	return binary.BigEndian.Uint64(mark[:]), nil
+	if len(mark) < markSize || binary.BigEndian.Uint32(mark[markIndexSize:]) != crc32.ChecksumIEEE(mark[:markIndexSize]) {
+		return 0, nil
+	}
+	return binary.BigEndian.Uint64(mark), nil
 }
 
 func (l *lastIndexLog) recordLastIndex(index uint64) error {

@@ -10,4 +10,11 @@ import (
 
 const errHeld = unix.EWOULDBLOCK
 
-func lock(f *os.File) error { return unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) }
+type lockMode int
+
+const (
+	shared    lockMode = unix.LOCK_SH
+	exclusive lockMode = unix.LOCK_EX
+)
+
+func lock(f *os.File, mode lockMode) error { return unix.Flock(int(f.Fd()), int(mode)|unix.LOCK_NB) }
