@@ -76,6 +76,9 @@ const clientReconnectLimit = 100 * time.Millisecond
 // the proxy in the environment, if there is one.
 func ToCluster(target string, creds credentials.TransportCredentials, options ...grpc.DialOption) (*grpc.ClientConn, error) {
 	defaults := []grpc.DialOption{grpc.WithTransportCredentials(creds), limits(), reconnectWithin(clientReconnectLimit)}
+	if isDialedDirectly(target) {
+		defaults = append(defaults, grpc.WithContextDialer(hedged(dialTCP)))
+	}
 	return grpc.NewClient(target, append(defaults, options...)...)
 }
 
