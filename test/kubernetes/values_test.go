@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -30,7 +31,7 @@ func renderChart(t *testing.T, dir, values string, flags ...string) (string, err
 	if err != nil {
 		t.Skip("skipped: .ci/install-kubernetes installs Helm, and make kubernetes runs this test")
 	}
-	command := []string{helm, "template", "postern", dir, "--set", "image.repository=postern", "--set", values}
+	command := []string{helm, "template", dir, "--name-template", "postern", "--set", "image.repository=postern", "--set", values}
 	return try("", append(command, flags...)...)
 }
 
@@ -237,6 +238,28 @@ func TestBackupAndRestoreObjects(t *testing.T) {
 	for _, values := range []string{"backup.claim=", "backup.claim=b,backup.schedule=", "backup.claim=b,restore.file=a"} {
 		if renderObjects(t, values)[backup] != nil {
 			t.Errorf("%s: got %s, want no backups", values, backup)
+		}
+	}
+}
+
+// Kubernetes refuses a Service whose name has more than 63 characters.
+func TestServicesOfALongReleaseName(t *testing.T) {
+	const values = "endpoints={10.96.100.200,10.96.100.201}"
+	if renderObjects(t, values)["Service/postern-endpoint-10-96-100-200"] == nil {
+		t.Error("the Service of a short release has another name than before")
+	}
+	for _, length := range []int{39, 40, 41, 45, 53} {
+		out, err := render(t, values, "--name-template", strings.Repeat("r", length))
+		check(t, err)
+		names := map[string]bool{}
+		for _, match := range regexp.MustCompile(`kind: Service\nmetadata:\n  name: (\S+)`).FindAllStringSubmatch(out, -1) {
+			if len(match[1]) > 63 || names[match[1]] {
+				t.Errorf("the Service's name %s is too long, or is not unique", match[1])
+			}
+			names[match[1]] = true
+		}
+		if len(names) < 4 {
+			t.Errorf("got only the Services %v", names)
 		}
 	}
 }

@@ -101,3 +101,13 @@ one port number can belong to different endpoints in old and new pods, so Servic
 {{- define "postern.endpointPort" -}}
 vpce-{{ range splitList "." . }}{{ printf "%02x" (atoi .) }}{{ end }}
 {{- end }}
+
+{{/*
+postern.endpointService names the Service of an endpoint. Its argument is a list of the root and the endpoint's address.
+A name that would exceed the limit of 63 characters ends with the shorter name of the endpoint's port instead.
+*/}}
+{{- define "postern.endpointService" -}}
+{{- $release := (first .).Release.Name }}
+{{- $name := printf "%s-endpoint-%s" $release (replace "." "-" (last .)) }}
+{{- if le (len $name) 63 }}{{ $name }}{{ else }}{{ trunc 49 $release }}-{{ include "postern.endpointPort" (last .) }}{{ end }}
+{{- end }}

@@ -76,7 +76,7 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ $.Release.Name }}-endpoint-{{ replace "." "-" . }}
+  name: {{ include "postern.endpointService" (list $ .) }}
   {{- include "postern.metadata" $role | nindent 2 }}
 spec:
   selector:
