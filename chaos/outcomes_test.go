@@ -54,7 +54,7 @@ var outcomes = map[string]struct {
 	"a step's program fails":         {method(process("action", "sh", "[-c, 'echo no such proxy >&2; exit 7']")), 2, "Not done", "exit code 7: no such proxy"},
 	"a step in the background fails": {method("{type: action, name: late, background: true, provider: {type: process, path: 'false'}}", open), 2, "Not done", `"late" could not be performed`},
 	"a rollback fails":               {"rollbacks: [" + process("action", "'false'", "") + "]\n" + method(open), 2, "Not done", `"step" could not be performed`},
-	"a step's call is refused":       {method("{type: action, name: order, provider: {type: http, method: POST, url: 'SERVER/500'}}"), 2, "Not done", "the answer was 500"},
+	"a step's call is refused":       {method("{type: action, name: order, provider: {type: http, method: POST, url: 'SERVER/500'}}"), 2, "Not done", "the response was 500"},
 	"a fault has no target":          {method("{type: action, name: kill, provider: {type: postern, fault: process edge9 kill, for: 1s}}"), 2, "Not done", `The step "kill" could not be performed`},
 	"a fault gets no time":           {hypothesis + method("{type: action, name: cut, provider: {type: postern, fault: links edge1 nodes cut, for: 20s}}"), 2, "Not done", "instead of 20s; to let it run longer, add pauses: {after: 20}"},
 	"a step leaves its tolerance":    {method("{type: probe, name: count, tolerance: {type: range, target: stdout, range: [1, 3]}, provider: {type: process, path: echo, arguments: ['5']}}"), 1, "Deviated", `"count" deviated: "5" instead of range [1,3]`},

@@ -138,5 +138,5 @@ func whyHealthy(c *dnsv1.Candidate) string {
 	case c.GetEvaluatesTargetHealth():
 		return "EvaluateTargetHealth misses the failure, and the record has no health check"
 	}
-	return "it has no health check, and is no alias with EvaluateTargetHealth"
+	return "it has no health check, and is not an alias with EvaluateTargetHealth"
 }

@@ -74,7 +74,7 @@ func (a *Application) recordDoubts(request *survey) {
 	}
 	for _, service := range a.untracedAWSCalls() {
 		a.findings.AddDoubt(reserves.DoubtUntraced, "A program calls %s in %s. If that is a server or the client, "+
-			"its way out of its VPC was not tried, because it uses a proxy, or runs on another machine than the cluster.",
+			"its network path out of its VPC was not tried, because it uses a proxy, or runs on another machine than the cluster.",
 			service.Name, service.Region)
 	}
 	a.reviewAWSCalls()

@@ -93,7 +93,7 @@ func checkProbeOutputUsable(result any, part string, found bool) error {
 	case program && status != 0 && !found:
 		return fmt.Errorf("it returned exit code %d", status)
 	case !program && status >= http.StatusBadRequest && !found:
-		return fmt.Errorf("the answer was %d %s", status, http.StatusText(status))
+		return fmt.Errorf("the response was %d %s", status, http.StatusText(status))
 	}
 	return nil
 }

@@ -195,7 +195,7 @@ func (i *importer) convertAction(f document.Field) *action {
 		if d, ok := parseISODuration(text); ok {
 			a.duration, lasts = d, true
 		} else if text != "" {
-			i.reportUnsupported(f.Value, "action "+a.name, "%s %s is no time such as PT5M: it lasts %v", key, text, a.duration)
+			i.reportUnsupported(f.Value, "action "+a.name, "%s %s is not a duration such as PT5M: it lasts %v", key, text, a.duration)
 		}
 	}
 	if id == waitActionID {

@@ -49,7 +49,7 @@ func TestFaultThatMissesAProgram(t *testing.T) {
 		}
 		summary := s.Summary(steps)
 		answer := strings.Join(summary.Answer(), " ")
-		if got := len(summary.MissedSteps()) > 0; got != c.want || got && !strings.Contains(answer, "never met the fault") {
+		if got := len(summary.MissedSteps()) > 0; got != c.want || got && !strings.Contains(answer, "the fault never affected them") {
 			t.Errorf("%s: got the missed steps %q and the answer %q", name, summary.MissedSteps(), summary.Answer())
 		}
 	}

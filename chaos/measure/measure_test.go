@@ -327,7 +327,7 @@ func TestAnswerAboutAProgram(t *testing.T) {
 		{stalled(5000, 10_000), false, "None of your 200 requests failed, but 49 took longer than usual, up to 4.96s."},
 		{stalled(5000, 10_000), true, "None of your 200 requests failed, but up to 4.96s passed between two results."},
 		{slowed(7000, 7100, 300), false, "None of your 200 requests failed, and the slowest success took 310ms."},
-		{silent(5000, 12_000), false, "None of your 130 requests failed, but too few of them met the fault to show its effect."},
+		{silent(5000, 12_000), false, "None of your 130 requests failed, but the fault affected too few of them to show its effect."},
 	} {
 		only := step(5, 10)
 		only.Fault = "a"

@@ -75,7 +75,7 @@ func (t *ownTotals) describeEpisode(e Effect, s ServiceEffect, isWholeRun bool) 
 	}
 	switch slowest := staleness.Duration(d.slowest); {
 	case s.Recovery.State == NotExposed:
-		text += conjunction + "they never met the fault, because their connections led to another edge"
+		text += conjunction + "the fault never affected them, because their connections led to another edge"
 	case d.isUntimed && d.hasOutliers:
 		text += conjunction + fmt.Sprintf("up to %v passed between two results", slowest)
 	case s.hasSlowed():
@@ -85,7 +85,7 @@ func (t *ownTotals) describeEpisode(e Effect, s ServiceEffect, isWholeRun bool) 
 	case d.hasOutliers:
 		text += fmt.Sprint(", and the slowest success took ", slowest)
 	case s.Recovery.State == RecoveryUnknown && !t.hasExited:
-		text += conjunction + "too few of them met the fault to show its effect"
+		text += conjunction + "the fault affected too few of them to show its effect"
 	case d.failed == 0:
 		return text + ".", false
 	}

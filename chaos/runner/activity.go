@@ -116,7 +116,7 @@ func errorFromOutput(output any, action bool) error {
 		return errors.New(strings.TrimSuffix(fmt.Sprintf("it returned exit code %d: %s", status, lastLine), ": "))
 	}
 	if status >= http.StatusBadRequest && action {
-		return fmt.Errorf("the answer was %d %s", status, http.StatusText(status))
+		return fmt.Errorf("the response was %d %s", status, http.StatusText(status))
 	}
 	return nil
 }

@@ -139,7 +139,7 @@ func readResponse(resp *http.Response) (any, error) {
 	defer resp.Body.Close()
 	var text limitedBuffer
 	if _, err := io.Copy(&text, resp.Body); err != nil {
-		return nil, fmt.Errorf("read the answer: %w", err)
+		return nil, fmt.Errorf("read the response: %w", err)
 	}
 	headers := map[string]any{}
 	for name, values := range resp.Header {

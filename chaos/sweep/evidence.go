@@ -42,7 +42,7 @@ func evidenceOf(rows []Row, only []fault.Kind, bound time.Duration) evidence.Res
 		if !slices.Contains(only, kind) {
 			others = append(others, string(kind))
 		} else if !triedKinds[kind] {
-			survives.Miss("No failure of the kind %s was tried: the request meets none, or each removes the caller.", kind)
+			survives.Miss("No failure of the kind %s was tried: none is on the request's path, or each removes the caller.", kind)
 		}
 	}
 	if len(only) > 0 && len(others) > 0 {

@@ -96,7 +96,7 @@ func (t trafficAnalysis) whyProbeIncomplete(probe *runner.Run) string {
 		return why + advice
 	}
 	if action, ok := t.unmeasuredAction(probe); ok {
-		return fmt.Sprintf("your clients sent no request that could meet the effect of the step %q; "+
+		return fmt.Sprintf("your clients sent no request that the step %q could affect; "+
 			"keep them running, and add pauses: {after: 5}", action.step.Name())
 	}
 	return ""

@@ -70,7 +70,7 @@ func (a *admission) exchangeGreetings(c net.Conn, target string) (*session, erro
 	}
 	response, err := readGreeting(c)
 	if err != nil {
-		return nil, fmt.Errorf("read the greeting of node %s: %w", target, err)
+		return nil, fmt.Errorf("read the handshake of node %s: %w", target, err)
 	}
 	if response.GetNode() != nil {
 		if err := a.checkRaftPeer(response.GetNode()); err != nil {
@@ -122,7 +122,7 @@ func (a *admission) readTarget(c io.Reader) error {
 func (a *admission) answerGreeting(c io.ReadWriter) (*session, error) {
 	greeting, err := readGreeting(c)
 	if err != nil {
-		return nil, fmt.Errorf("read the greeting of a connection: %w", err)
+		return nil, fmt.Errorf("read the handshake of a connection: %w", err)
 	}
 	response := &clusterv1.Greeting{}
 	refusal := a.checkTarget(greeting.GetTarget())
@@ -168,10 +168,10 @@ func (a *admission) checkSession(s *session) error {
 func writeGreeting(c io.Writer, prefix []byte, greeting *clusterv1.Greeting) error {
 	data, err := proto.Marshal(greeting)
 	if err != nil {
-		return fmt.Errorf("encode a greeting: %w", err)
+		return fmt.Errorf("encode a handshake: %w", err)
 	}
 	if len(data) > math.MaxUint16 {
-		return fmt.Errorf("a greeting of %d bytes is too long", len(data))
+		return fmt.Errorf("a handshake of %d bytes is too long", len(data))
 	}
 	frame := binary.BigEndian.AppendUint16(prefix, uint16(len(data)))
 	_, err = c.Write(append(frame, data...))

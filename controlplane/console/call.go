@@ -245,7 +245,7 @@ func (o *outcome) read(answer *http.Response) {
 		body = append(body[:maxAnswer], fmt.Sprintf("\n… only the first %d KB are shown", maxAnswer>>10)...)
 	}
 	if err != nil {
-		o.Failed = "the answer ended early: " + err.Error()
+		o.Failed = "the response ended early: " + err.Error()
 		o.Class = requestclass.Failed
 	}
 	o.Status = answer.Status

@@ -53,7 +53,7 @@ func Name(text string) (string, error) {
 		case '\\':
 			var ok bool
 			if c, i, ok = decodeEscape(text, i); !ok {
-				return "", errors.New(`a \ in a domain name stands before three octal digits up to 377, or before a character that is no digit`)
+				return "", errors.New(`a \ in a domain name stands before three octal digits up to 377, or before a character that is not a digit`)
 			}
 		case ' ':
 			return "", errors.New(`domain name contains an illegal character: ' ' should be written as \040`)

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-var errEscape = errors.New(`a \ stands before three octal digits up to 377, or before a byte that is no digit`)
+var errEscape = errors.New(`a \ stands before three octal digits up to 377, or before a byte that is not a digit`)
 
 // parseCharacterStrings parses the value of a TXT record: strings of up to 255 bytes
 // in quotation marks, with or without spaces between them. A backslash precedes

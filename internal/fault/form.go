@@ -252,7 +252,7 @@ func (f Fault) WhyNoHits() string {
 		return "it affects only a share, and may have missed all your requests by chance; " +
 			"to get hits, lengthen it, as with `chaos run --for`, send more requests, or raise the percentage. Otherwise, " + usual
 	case f.First > 0 && f.IsOutage() && f.Kind != Calls:
-		return usual + "; first N spares the built-in load and health checks"
+		return usual + "; first N exempts the built-in load and health checks"
 	}
 	return usual
 }

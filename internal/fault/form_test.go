@@ -36,7 +36,7 @@ func TestPropertiesOfFaults(t *testing.T) {
 			[]string{"api all status 503", "links n1 n2 loss 5%", "links clients edges duplicate 5%", "calls all throttle 5% first 9"},
 		},
 		"spares the load": {
-			blames("spares the built-in load"),
+			blames("exempts the built-in load"),
 			[]string{"api all down first 1"},
 			[]string{"api all status 503", "calls all throttle first 9"},
 		},

@@ -95,7 +95,7 @@ func (u Usage) AddRateDoubts(result *evidence.Result, period time.Duration) {
 func (u Usage) AddBurstDoubt(result *evidence.Result) {
 	if u.Burst >= minSample/2 && u.Burst >= u.Limited/minSample {
 		result.AddDoubt(DoubtBurst, "Requests arrived faster than a throttle allows, and %d of them passed only because of its burst. "+
-			"The lowest rate limit on their way is %g per second. Send fewer requests, or raise the limit.", u.Burst, u.RateLimit)
+			"The lowest rate limit that applies to them is %g per second. Send fewer requests, or raise the limit.", u.Burst, u.RateLimit)
 	}
 }
 

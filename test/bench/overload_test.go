@@ -34,8 +34,8 @@ const costlyModel = `{"type": "array", "uniqueItems": true, "items": {"allOf": [
 		"added": {"type": "string", "format": "date-time"}}},
 	{"properties": {"price": {"multipleOf": 0.01}}}]}}`
 
-// BenchmarkOverload measures which share of its capacity a busy method completes at twice and at five times that load.
-// The target is 80%.
+// BenchmarkOverload measures which share of its capacity a busy method completes at 1.2, 2 and 5 times that load.
+// The target is 80% from twice the capacity on.
 func BenchmarkOverload(b *testing.B) {
 	b.Run("validator", func(b *testing.B) {
 		// The other core belongs to the clients.
@@ -86,7 +86,7 @@ func BenchmarkOverload(b *testing.B) {
 			b.Fatal(err)
 		}
 		runner := exec.CommandContext(b.Context(), build(b), "function", "serve", "busy",
-			"--dir", dir, "--handler", "busy.handler", "--api", "http://"+c.Nodes[0].API)
+			"--concurrency", "10", "--dir", dir, "--handler", "busy.handler", "--api", "http://"+c.Nodes[0].API)
 		runner.Cancel = func() error { return runner.Process.Signal(os.Interrupt) }
 		if err := runner.Start(); err != nil {
 			b.Fatal(err)
@@ -110,9 +110,9 @@ type busyMethod struct {
 // measure reports the capacity, which is the rate of some clients that each wait for their response, and the shares.
 func (m busyMethod) measure(b *testing.B, clients int) {
 	poll.Until(b, "the method responds", m.succeeds)
-	var capacity, twice, fiveTimes float64
+	var capacity, mild, twice, fiveTimes float64
 	for b.Loop() {
-		rate := m.successRate(func(ctx context.Context, send func()) {
+		rate := m.successRate(2*clientTimeout, func(ctx context.Context, send func()) {
 			var group sync.WaitGroup
 			for range clients {
 				group.Go(func() {
@@ -124,11 +124,14 @@ func (m busyMethod) measure(b *testing.B, clients int) {
 			group.Wait()
 		})
 		capacity += rate
-		twice += m.successRate(steadyLoad(2 * rate))
-		fiveTimes += m.successRate(steadyLoad(5 * rate))
+		// At this load, the wait in the queue reaches the timeout only after five timeouts.
+		mild += m.successRate(7*clientTimeout, steadyLoad(1.2 * rate))
+		twice += m.successRate(2*clientTimeout, steadyLoad(2 * rate))
+		fiveTimes += m.successRate(2*clientTimeout, steadyLoad(5 * rate))
 	}
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(capacity/float64(b.N), "capacity-req/s")
+	b.ReportMetric(100*mild/capacity, "%-at-1.2x")
 	b.ReportMetric(100*twice/capacity, "%-at-2x")
 	b.ReportMetric(100*fiveTimes/capacity, "%-at-5x")
 }
@@ -147,9 +150,9 @@ func steadyLoad(rate float64) offeredLoad {
 	}
 }
 
-// successRate returns the successes per second under a load.
-func (m busyMethod) successRate(load offeredLoad) float64 {
-	counting := time.Now().Add(2 * clientTimeout)
+// successRate returns the successes per second under a load, after a time in which the queues fill.
+func (m busyMethod) successRate(warmUp time.Duration, load offeredLoad) float64 {
+	counting := time.Now().Add(warmUp)
 	ctx, cancel := context.WithDeadline(context.Background(), counting.Add(countedTime))
 	defer cancel()
 	var successes atomic.Int64

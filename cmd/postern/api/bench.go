@@ -47,7 +47,7 @@ Exit codes:
   2  Evidence is missing, or --accept does not name a doubt.
 
 Errors and latency are those of a client at the API's address. If an edge is dead and the others take over its requests,
-those requests are no errors, but count against the limits unless you pass --accept dead-edge.
+those requests are not errors, but count against the limits unless you pass --accept dead-edge.
 
 Latency counts from the time at which a request was due. Without --rate, the first half of the run finds the highest
 throughput, and the second half measures the latency at 80% of that throughput.

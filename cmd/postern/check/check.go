@@ -64,7 +64,7 @@ macOS and Windows, with --proxy, and where the kernel forbids interception, a pr
 On every system, so can Docker's containers, 32-bit programs, and programs with a SOCKS or TLS proxy of their own.
 
 Stacks and Terraform continue past the resources that Postern lacks, with made-up values. One note names these resources.
-On the way to an API, such a resource or value is a doubt. If the command fails, the check judges what was deployed,
+On the path to an API, such a resource or value is a doubt. If the command fails, the check judges what was deployed,
 and the doubt not-deployed names the rest.
 
 The check then runs each function of an integration or an authorizer once, with a made-up request, and also judges the

@@ -35,7 +35,7 @@ type deployFlags struct {
 	Keep          bool     `env:"-" help:"Keep the temporary cluster running after the report until Ctrl-C, and print commands that examine it."`
 	Account       account  `embed:""`
 	cli.OtherServicesFlags
-	SkipUnknown     *bool    `help:"Have no doubt about the properties and network resources that stacks skip off the way to an API. With --skip-unknown=false, whatever Postern lacks fails the deployment."`
+	SkipUnknown     *bool    `help:"Ignore the properties and network resources that stacks skip, unless they are on the network path to an API. With --skip-unknown=false, whatever Postern lacks fails the deployment."`
 	ResourcesPerAPI *uint32  `name:"resources-per-api" help:"As for postern dev." placeholder:"N"`
 	Organization    []string `sep:"none" help:"As for postern dev." placeholder:"ACCOUNT=PATH"`
 	Function        []string `sep:"none" help:"As for postern dev." placeholder:"FUNCTION=URL"`

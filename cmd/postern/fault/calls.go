@@ -55,7 +55,7 @@ func describeCalls(f fault.Fault, counts *adminv1.ListDnsFaultsResponse) string 
 	if counts.GetIncomplete() {
 		text += "; the count may be too low, because a node has restarted or does not respond"
 	} else if total == 0 {
-		text += "; the fault spares postern's own commands, stacks, and operations that no server implements"
+		text += "; the fault exempts postern's own commands, stacks, and operations that no server implements"
 	}
 	return text
 }

@@ -53,7 +53,7 @@ func (m *mistakes) require(result *evidence.Result) {
 	possible := result.Require("An edge could see every request").Routine()
 	if m.impossible > 0 {
 		possible.Miss("No edge could see %s; correct the errors that the warnings name.", cli.Counted(m.impossible, "request"))
-		result.Exclude("Real requests have other values than those with a warning, and may meet a Deny that was missed here.")
+		result.Exclude("Real requests have other values than those with a warning, and may match a Deny that these requests have missed.")
 		return
 	}
 	possible.Observe("")

@@ -60,7 +60,7 @@ func awaitedTargets(r *review) (found []problem) {
 	for _, a := range r.result.Attempts() {
 		for _, p := range a.Paths {
 			if group := p.AwaitedGroup(); group != "" {
-				cause := "The target group " + group + " has no targets here, so the way to them was not checked."
+				cause := "The target group " + group + " has no targets here, so the network path to them was not checked."
 				const fix = "Accept this doubt if ECS, Auto Scaling or Kubernetes registers the targets. Otherwise, register them."
 				found = append(found, r.shownBy(a, cause).withFix(fix))
 			}

@@ -99,7 +99,7 @@ func strayNames(c *check) (found []problem, err error) {
 	}
 	for _, host := range slices.Sorted(maps.Keys(stopped)) {
 		if example := furthest(stopped[host]); example != nil {
-			p := c.stopOf(example, "The name "+host+" leads to an endpoint, but is no custom domain name.")
+			p := c.stopOf(example, "The name "+host+" leads to an endpoint, but is not a custom domain name.")
 			p.subject = host
 			found = append(found, p)
 		}

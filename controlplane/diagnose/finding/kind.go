@@ -91,7 +91,7 @@ var kinds = []Kind{
 	{
 		Name:               "not-judged",
 		Severity:           doubt,
-		Meaning:            "An edge may serve an older version, or a request meets an unknown value or cannot be followed to its end.",
+		Meaning:            "An edge may serve an older version, or a request depends on an unknown value or cannot be followed to its end.",
 		Fix:                "Test this caller with real requests.",
 		inStage:            []stageRule{unjudgedCallers},
 		withoutStage:       formerStages,
@@ -101,7 +101,7 @@ var kinds = []Kind{
 	{
 		Name:     "not-deployed",
 		Severity: doubt,
-		Meaning:  "A resource that Postern lacks is on the way to an API, or the command after `--` has failed.",
+		Meaning:  "A resource that Postern lacks is on the network path to an API, or the command after `--` has failed.",
 		Fix:      "On AWS, such a resource may stop callers or bring in others, even from the internet. Review it, and accept this doubt.",
 		inStage:  []stageRule{standInsOnTheWay},
 	},
@@ -222,7 +222,7 @@ var kinds = []Kind{
 	{
 		Name:     "stray-name",
 		Severity: doubt,
-		Meaning:  "A DNS record leads to an endpoint, but is no custom domain name, so its requests reach no API.",
+		Meaning:  "A DNS record leads to an endpoint, but is not a custom domain name, so its requests reach no API.",
 		Fix: "Create a custom domain name for it, with a mapping. " +
 			"Accept this doubt if clients name the API in a header. Otherwise: " + passHop,
 		inProject: strayNames,

@@ -91,7 +91,7 @@ func (t *trace) followAsAWSCall() error {
 	if err := t.followHost(); err != nil {
 		return err
 	}
-	t.addDoubtAboutName("does not resolve in Postern: this is the way of a call that an SDK sends to AWS_ENDPOINT_URL")
+	t.addDoubtAboutName("does not resolve in Postern: this is the path of a call that an SDK sends to AWS_ENDPOINT_URL")
 	return nil
 }
 

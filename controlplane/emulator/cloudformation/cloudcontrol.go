@@ -120,7 +120,7 @@ func (c Control) UpdateResource(ctx context.Context, req *ccv1.UpdateResourceReq
 	d := json.NewDecoder(strings.NewReader(req.GetPatchDocument()))
 	d.UseNumber()
 	if err := d.Decode(&patches); err != nil {
-		return nil, apierr.New(apierr.KindInvalid, "InvalidRequestException", "PatchDocument is no JSON patch: %v", err)
+		return nil, apierr.New(apierr.KindInvalid, "InvalidRequestException", "PatchDocument is not a JSON patch: %v", err)
 	}
 	now := tree.Decode(r.GetState().GetProperties())
 	for _, p := range patches {

@@ -66,7 +66,7 @@ func (c *chunked) next() error {
 	// The chunk's signature follows the semicolon.
 	size, _, _ := strings.Cut(line, ";")
 	if c.left, err = strconv.ParseInt(size, 16, 64); err != nil || c.left < 0 {
-		return badBody("%q is no size of a chunk", size)
+		return badBody("%q is not the size of a chunk", size)
 	}
 	if c.left > 0 {
 		return nil

@@ -378,13 +378,13 @@ func callNumber(v any, name string, args []any) (any, error) {
 		if _, whole := v.(int64); whole && name != "parseDouble/1" {
 			n, err := strconv.ParseInt(text, 10, 64)
 			if err != nil {
-				return nil, fmt.Errorf("%q is no integer", text)
+				return nil, fmt.Errorf("%q is not an integer", text)
 			}
 			return n, nil
 		}
 		n, err := strconv.ParseFloat(strings.TrimSpace(text), 64)
 		if err != nil {
-			return nil, fmt.Errorf("%q is no number", text)
+			return nil, fmt.Errorf("%q is not a number", text)
 		}
 		return n, nil
 	case "toHexString/1", "toBinaryString/1":

@@ -103,7 +103,7 @@ func urlDecode(text string) (any, error) {
 			}
 			high, low := strings.IndexByte(hexDigits, upper(text[i+1])), strings.IndexByte(hexDigits, upper(text[i+2]))
 			if high < 0 || low < 0 {
-				return nil, fmt.Errorf("$util.urlDecode: %q is no escape", text[i:i+3])
+				return nil, fmt.Errorf("$util.urlDecode: %q is not an escape", text[i:i+3])
 			}
 			b.WriteByte(byte(high<<4 | low))
 			i += 2

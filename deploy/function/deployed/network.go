@@ -128,7 +128,7 @@ func (r *Runner) joinNetwork(ctx context.Context, cfg *lambdav1.FunctionConfigur
 // reportFailure reports why a connection or a DNS query of the function has failed.
 func (one *loadedRevision) reportFailure(err error) {
 	one.warn(err.Error())
-	one.record.addHindrance("met a network error (" + err.Error() + ")")
+	one.record.addHindrance("had a network error (" + err.Error() + ")")
 }
 
 // withProxy returns a function that adds the variables of a proxy to an environment. The proxy listens from

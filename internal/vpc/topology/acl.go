@@ -48,7 +48,7 @@ func (n *Network) applyACLs(from, to End, port int32, sourcePorts portRange) Hop
 	case 0:
 		return denial
 	case all.size():
-		return Hop{Kind: KindACL, Passes: true, Detail: "allow the request and the answer"}
+		return Hop{Kind: KindACL, Passes: true, Detail: "allow the request and the response"}
 	}
 	denial.Passes = true
 	denial.Partial = true
