@@ -10,7 +10,8 @@ import (
 type form struct {
 	arguments []argument
 	// harm applies if the fault affects all traffic. It is noHop unless the explanation of a request shows the fault as a hop.
-	harm     Harm
+	harm Harm
+	// disturbs is nil if the fault disturbs no part of the cluster, and isMild is nil if the fault is never mild.
 	disturbs func(Fault) Parts
 	isMild   func(Fault) bool
 	traits   Trait
@@ -43,61 +44,90 @@ const (
 // forms is the table of all faults.
 var forms = map[Kind]map[Effect]form{
 	Link: {
-		Cut:       {nil, FailsAll, linkEnds, never, Simulated | Severs | BlocksDials, noTraffic},
-		Blackhole: {nil, FailsAll, linkEnds, never, Simulated | Severs | BlocksDials, noTraffic},
-		Firewall:  {nil, FailsAll, linkEnds, never, Simulated | BlocksDials, noTraffic},
-		Delay:     {[]argument{howLong, jitter}, MayFail, linkEnds, ifShort, Simulated | Slows, noTraffic},
-		Loss:      {[]argument{share}, FailsAll, linkEnds, ifRare, Simulated | Slows, noTraffic},
-		Duplicate: {[]argument{share}, Harmless, linkEnds, always, 0, noPacket},
-		Reorder:   {[]argument{share}, Harmless, linkEnds, always, 0, noPacket},
-		Corrupt:   {[]argument{share}, FailsAll, linkEnds, never, Simulated | Slows, noTraffic},
-		Reset:     {[]argument{perhaps}, FailsAll, linkEnds, ifRare, Simulated | Slows, noReset},
-		Rate:      {[]argument{size}, MayFail, linkEnds, never, Simulated | Slows, noTraffic},
+		Cut:       {harm: FailsAll, disturbs: linkEnds, traits: Simulated | Severs | BlocksDials, noHits: noTraffic},
+		Blackhole: {harm: FailsAll, disturbs: linkEnds, traits: Simulated | Severs | BlocksDials, noHits: noTraffic},
+		Firewall:  {harm: FailsAll, disturbs: linkEnds, traits: Simulated | BlocksDials, noHits: noTraffic},
+		Delay: {
+			arguments: []argument{howLong, jitter}, harm: MayFail, disturbs: linkEnds, isMild: ifShort, traits: Simulated | Slows,
+			noHits: noTraffic,
+		},
+		Loss: {
+			arguments: []argument{share}, harm: FailsAll, disturbs: linkEnds, isMild: ifRare, traits: Simulated | Slows,
+			noHits: noTraffic,
+		},
+		Duplicate: {arguments: []argument{share}, disturbs: linkEnds, isMild: always, noHits: noPacket},
+		Reorder:   {arguments: []argument{share}, disturbs: linkEnds, isMild: always, noHits: noPacket},
+		Corrupt:   {arguments: []argument{share}, harm: FailsAll, disturbs: linkEnds, traits: Simulated | Slows, noHits: noTraffic},
+		Reset: {
+			arguments: []argument{perhaps}, harm: FailsAll, disturbs: linkEnds, isMild: ifRare, traits: Simulated | Slows,
+			noHits: noReset,
+		},
+		Rate: {arguments: []argument{size}, harm: MayFail, disturbs: linkEnds, traits: Simulated | Slows, noHits: noTraffic},
 	},
 	Disk: {
-		Slow:      {[]argument{howLong}, noHop, itsTargets, ifShort, Simulated | Slows, noFile},
-		Hang:      {nil, noHop, itsTargets, never, Simulated, noFile},
-		Full:      {nil, noHop, itsTargets, never, Simulated, noFile},
-		ReadError: {[]argument{perhaps}, noHop, itsTargets, never, 0, noFile},
-		Torn:      {[]argument{perhaps}, noHop, itsTargets, never, Simulated, noFile},
-		Lost:      {[]argument{perhaps}, noHop, itsTargets, never, Simulated, noFile},
-		Flip:      {[]argument{perhaps}, noHop, itsTargets, never, Persists, noFile},
+		Slow: {
+			arguments: []argument{howLong}, harm: noHop, disturbs: itsTargets, isMild: ifShort, traits: Simulated | Slows,
+			noHits: noFile,
+		},
+		Hang:      {harm: noHop, disturbs: itsTargets, traits: Simulated, noHits: noFile},
+		Full:      {harm: noHop, disturbs: itsTargets, traits: Simulated, noHits: noFile},
+		ReadError: {arguments: []argument{perhaps}, harm: noHop, disturbs: itsTargets, noHits: noFile},
+		Torn:      {arguments: []argument{perhaps}, harm: noHop, disturbs: itsTargets, traits: Simulated, noHits: noFile},
+		Lost:      {arguments: []argument{perhaps}, harm: noHop, disturbs: itsTargets, traits: Simulated, noHits: noFile},
+		Flip:      {arguments: []argument{perhaps}, harm: noHop, disturbs: itsTargets, traits: Persists, noHits: noFile},
 	},
 	Process: {
-		Kill:   {nil, noHop, itsTargets, never, Simulated | Stops, miss{cause: "the process was not running"}},
-		Pause:  {nil, noHop, itsTargets, never, Simulated | Stops, miss{cause: "the process was not running"}},
-		Loop:   {[]argument{howLong}, noHop, itsTargets, never, 0, miss{cause: "it was cleared before its first interval had passed"}},
-		Memory: {[]argument{size}, noHop, itsTargets, never, 0, miss{cause: "the process stayed below the limit"}},
+		Kill:  {harm: noHop, disturbs: itsTargets, traits: Simulated | Stops, noHits: miss{cause: "the process was not running"}},
+		Pause: {harm: noHop, disturbs: itsTargets, traits: Simulated | Stops, noHits: miss{cause: "the process was not running"}},
+		Loop: {
+			arguments: []argument{howLong}, harm: noHop, disturbs: itsTargets,
+			noHits: miss{cause: "it was cleared before its first interval had passed"},
+		},
+		Memory: {
+			arguments: []argument{size}, harm: noHop, disturbs: itsTargets, noHits: miss{cause: "the process stayed below the limit"},
+		},
 	},
 	// Signatures, tokens and cached responses expire by the clock of the edge.
 	Clock: {
-		Jump: {[]argument{howFar}, MayFail, itsTargets, ifSmallSkew, Simulated, miss{cause: "the process was not running"}},
-		Rate: {[]argument{factor}, MayFail, itsTargets, ifSmallSkew, Simulated, miss{cause: "the clock kept its normal speed"}},
+		Jump: {
+			arguments: []argument{howFar}, harm: MayFail, disturbs: itsTargets, isMild: ifSmallSkew, traits: Simulated,
+			noHits: miss{cause: "the process was not running"},
+		},
+		Rate: {
+			arguments: []argument{factor}, harm: MayFail, disturbs: itsTargets, isMild: ifSmallSkew, traits: Simulated,
+			noHits: miss{cause: "the clock kept its normal speed"},
+		},
 	},
 	Snapshots: {
 		Corrupt:      badSnapshots,
 		Unsigned:     badSnapshots,
 		Uncompilable: badSnapshots,
 		Old:          badSnapshots,
-		Late:         {[]argument{howLong, jitter}, noHop, itsReceivers, never, Simulated, noSnapshot},
+		Late: {
+			arguments: []argument{howLong, jitter}, harm: noHop, disturbs: itsReceivers, traits: Simulated, noHits: noSnapshot,
+		},
 	},
 	Certificate: {Expired: badCertificate, WrongName: badCertificate},
 	Backend: {
-		Down:    {downArguments, FailsAll, noPart, never, 0, noCall},
-		Slow:    {slowArguments, MayFail, noPart, ifShort, Slows, noCall},
-		Respond: {statusArguments, FailsAll, noPart, never, 0, noCall},
-		Refuse:  {[]argument{first}, FailsAll, noPart, never, 0, noCall},
-		Cut:     {[]argument{size, first}, MayFail, noPart, never, 0, noLongResponse},
+		Down:    {arguments: downArguments, harm: FailsAll, noHits: noCall},
+		Slow:    {arguments: slowArguments, harm: MayFail, isMild: ifShort, traits: Slows, noHits: noCall},
+		Respond: {arguments: statusArguments, harm: FailsAll, noHits: noCall},
+		Refuse:  {arguments: []argument{first}, harm: FailsAll, noHits: noCall},
+		Cut:     {arguments: []argument{size, first}, harm: MayFail, noHits: noLongResponse},
 	},
 	DNS: {
-		Down:     {[]argument{perhaps}, noHop, nameServers, never, Simulated | Unseen, noQuery},
-		ServFail: {[]argument{perhaps}, noHop, nameServers, never, Simulated | Unseen, noQuery},
-		Slow:     {[]argument{howLong, perhaps}, noHop, nameServers, never, Slows | Unseen, noQuery},
-		Lag:      {[]argument{howLong}, noHop, nameServers, never, Simulated | DelaysChanges, noChange},
-		Lost:     {nil, noHop, nameServers, never, DelaysChanges, noChange},
-		Reorder:  {nil, noHop, nameServers, never, DelaysChanges, noChange},
+		Down:     {arguments: []argument{perhaps}, harm: noHop, disturbs: nameServers, traits: Simulated | Unseen, noHits: noQuery},
+		ServFail: {arguments: []argument{perhaps}, harm: noHop, disturbs: nameServers, traits: Simulated | Unseen, noHits: noQuery},
+		Slow: {
+			arguments: []argument{howLong, perhaps}, harm: noHop, disturbs: nameServers, traits: Slows | Unseen, noHits: noQuery,
+		},
+		Lag: {
+			arguments: []argument{howLong}, harm: noHop, disturbs: nameServers, traits: Simulated | DelaysChanges, noHits: noChange,
+		},
+		Lost:    {harm: noHop, disturbs: nameServers, traits: DelaysChanges, noHits: noChange},
+		Reorder: {harm: noHop, disturbs: nameServers, traits: DelaysChanges, noHits: noChange},
 	},
-	Endpoints: {Late: {[]argument{howLong}, noHop, noPart, never, DelaysChanges, noInterface}},
+	Endpoints: {Late: {arguments: []argument{howLong}, harm: noHop, traits: DelaysChanges, noHits: noInterface}},
 	Zone:      linkOutages(Unseen),
 	Region:    {Down: outageForm(Unseen)},
 	API:       serverOutages(0),
@@ -108,11 +138,11 @@ var forms = map[Kind]map[Effect]form{
 	Peering:    linkOutages(Unseen),
 	Attachment: linkOutages(Unseen),
 	Calls: {
-		Quotas:   {nil, noHop, noPart, never, 0, noExcess},
-		Throttle: {[]argument{perhaps, first}, noHop, noPart, never, 0, noAWSCall},
-		Respond:  {[]argument{serverError, perhaps, first}, noHop, noPart, never, 0, noAWSCall},
-		Slow:     {slowArguments, noHop, noPart, never, Slows, noAWSCall},
-		Down:     {downArguments, noHop, noPart, never, 0, noAWSCall},
+		Quotas:   {harm: noHop, noHits: noExcess},
+		Throttle: {arguments: []argument{perhaps, first}, harm: noHop, noHits: noAWSCall},
+		Respond:  {arguments: []argument{serverError, perhaps, first}, harm: noHop, noHits: noAWSCall},
+		Slow:     {arguments: slowArguments, harm: noHop, traits: Slows, noHits: noAWSCall},
+		Down:     {arguments: downArguments, harm: noHop, noHits: noAWSCall},
 	},
 }
 
@@ -124,13 +154,13 @@ var (
 )
 
 var (
-	badSnapshots   = form{nil, noHop, itsReceivers, never, Simulated, noSnapshot}
-	badCertificate = form{nil, noHop, itsTargets, never, Simulated, noHandshake}
+	badSnapshots   = form{harm: noHop, disturbs: itsReceivers, traits: Simulated, noHits: noSnapshot}
+	badCertificate = form{harm: noHop, disturbs: itsTargets, traits: Simulated, noHits: noHandshake}
 )
 
 // outageForm returns the form of an outage, which disturbs neither the cluster's processes nor the load's calls to nodes.
 func outageForm(traits Trait, arguments ...argument) form {
-	return form{arguments, noHop, noPart, never, traits, noRequest}
+	return form{arguments: arguments, harm: noHop, traits: traits, noHits: noRequest}
 }
 
 func linkOutages(traits Trait) map[Effect]form {
@@ -145,7 +175,7 @@ func serverOutages(traits Trait) map[Effect]form {
 	}
 }
 
-// miss explains why a fault has no hits, and what to do about that.
+// miss holds the usual reason why a fault has no hits, and the advice for that case.
 type miss struct{ cause, advice string }
 
 var (
@@ -171,7 +201,6 @@ var (
 	}
 )
 
-func never(Fault) bool     { return false }
 func always(Fault) bool    { return true }
 func ifShort(f Fault) bool { return f.Time+f.Jitter <= 100*time.Millisecond }
 func ifRare(f Fault) bool  { return f.Percent <= 5 }
@@ -207,8 +236,8 @@ func (f Fault) IsOnClientLink() bool {
 	return f.Kind == Link && slices.Contains(slices.Concat(f.On, f.To), Clients)
 }
 
-// HitsAnyClient reports whether the fault's hits cannot tell a user's program from the built-in load, because a packet does not say
-// who has sent it.
+// HitsAnyClient reports whether the fault's hits include those of the built-in load. That is true of faults on packets and DNS
+// queries, which do not show who has sent them.
 func (f Fault) HitsAnyClient() bool {
 	return f.Kind == DNS && !f.Has(DelaysChanges) || f.IsOnClientLink()
 }
@@ -222,7 +251,7 @@ func (f Fault) IsOfLookups() bool {
 // faults need time, because the cluster must notice them and react.
 func (f Fault) ActsOnRequests() bool { return f.IsOnClientLink() || f.Kind == Backend || f.Recorded() }
 
-// miss returns why the fault has no hits, unless chance is the reason.
+// miss returns the usual reason why the fault has no hits. It does not consider that a percentage may have missed by chance.
 func (f Fault) miss() miss {
 	if !f.Selector.IsZero() {
 		return noMatch
@@ -242,7 +271,7 @@ func (f Fault) CauseOfNoHits() string {
 	return f.miss().cause
 }
 
-// WhyNoHits explains what the fault of an experiment would have needed in order to hit something.
+// WhyNoHits explains why the fault of an experiment has no hits, and how to get some.
 func (f Fault) WhyNoHits() string {
 	usual := strings.TrimSuffix(f.miss().cause+"; "+f.miss().advice, "; ")
 	switch {

@@ -36,8 +36,8 @@ func TestEveryFaultIsAccountedFor(t *testing.T) {
 			if (row.harm == noHop) != slices.Contains(accountedOtherwise[kind], effect) {
 				t.Errorf("%s %s must either have a harm, so that `postern vpc why` shows it, or be in accountedOtherwise", kind, effect)
 			}
-			if row.disturbs == nil || row.isMild == nil || row.noHits == (miss{}) || examples[kind] == "" {
-				t.Fatalf("%s %s is incomplete: it needs disturbs, isMild, noHits and an example of its target", kind, effect)
+			if row.noHits == (miss{}) || examples[kind] == "" {
+				t.Fatalf("%s %s is incomplete: it needs noHits and an example of its target", kind, effect)
 			}
 			if kind == Link && row.harm != Harmless && row.traits&(BlocksDials|Slows) == 0 {
 				t.Errorf("%s %s harms requests, so the checkers must know whether it blocks or slows them", kind, effect)

@@ -33,9 +33,13 @@ func PartsOf(members ...string) (parts Parts) {
 }
 
 // Disturbs returns the parts of the cluster that the fault can disturb. Its targets must have been resolved to names.
-func (f Fault) Disturbs() Parts { return f.form().disturbs(f) }
+func (f Fault) Disturbs() Parts {
+	if f.form().disturbs == nil {
+		return 0
+	}
+	return f.form().disturbs(f)
+}
 
-func noPart(Fault) Parts         { return 0 }
 func nameServers(Fault) Parts    { return PartDNS }
 func itsTargets(f Fault) Parts   { return PartsOf(f.On...) }
 func itsReceivers(f Fault) Parts { return PartsOf(f.On...) &^ PartNodes }
