@@ -30,7 +30,7 @@ type inFlightWatch struct {
 	mu sync.Mutex
 	// recent holds the slow requests that have just ended at an edge.
 	recent []history.Line
-	// overdue is the highest number of requests that a measurement has stopped waiting for.
+	// overdue is the largest number of requests that were still unfinished when a wait timed out.
 	overdue int
 }
 
@@ -76,8 +76,8 @@ func (w *inFlightWatch) longestWait(ctx context.Context, in calls.Window) time.D
 	return longest
 }
 
-// awaitReports waits for the requests that are in flight now. It returns the number of requests that this wait, or that of a
-// probe, has given up on.
+// awaitReports waits until the program has reported the requests that are now in flight, or until a timeout. It returns how
+// many requests were unfinished at that timeout, or at the timeout of an earlier probe.
 func (w *inFlightWatch) awaitReports(ctx context.Context) (overdue int) {
 	const pollInterval = 20 * time.Millisecond
 	began := time.Now()

@@ -57,7 +57,8 @@ func CheckActTogether(e *experiment.Experiment) error {
 	return nil
 }
 
-// describeCompatiblePair returns faults that are like a pair with one target, but act together.
+// describeCompatiblePair suggests a replacement for two faults of which the second would end the first. It changes the second
+// fault's target or selector, so that both faults can be active.
 func describeCompatiblePair(first, second fault.Fault) string {
 	note := ""
 	switch {

@@ -116,7 +116,8 @@ type Config struct {
 // requests.
 type Node struct {
 	tally *outage.Tally
-	// lastTable stays while the edge has no table, because its outages have not ended for the other edges.
+	// lastTable is the most recent table. It is kept while the edge has no valid table, because the other edges still apply
+	// that table's outages.
 	lastTable atomic.Pointer[compile.Table]
 
 	cfg       Config

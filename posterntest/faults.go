@@ -38,7 +38,7 @@ func (c *Cluster) AddFault(ctx context.Context, text string) error {
 func (c *Cluster) addFault(ctx context.Context, wanted fault.Fault, isHeld bool) (faults.Active, error) {
 	switch {
 	case wanted.Recorded():
-		// An edge that has stopped earlier must not make the hits of this fault uncertain.
+		// Remove the stopped edges first. Otherwise their missing reports would make this fault's hits incomplete.
 		if err := c.deregisterStoppedEdges(ctx); err != nil {
 			return faults.Active{}, err
 		}
@@ -96,7 +96,7 @@ func (c *Cluster) listHits(ctx context.Context) ([]faults.Active, error) {
 	}
 	waiting, cancel := context.WithTimeout(ctx, reconnectTime)
 	defer cancel()
-	// The second list shows whether the wait has helped.
+	// Ignore a timeout, because the second list shows whether the hits are complete.
 	_ = c.Wait(waiting)
 	return cluster.List(ctx)
 }

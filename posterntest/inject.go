@@ -80,14 +80,15 @@ func (f *Fault) clear() error {
 		f.cluster.backends.Clear(func(id string) bool { return id == f.added.ID })
 		return nil
 	}
-	// The test's context has ended before its cleanup begins.
+	// Use a context without cancellation, because the test's context ends before its cleanup begins.
 	ctx := context.WithoutCancel(f.t.Context())
 	cluster := faults.Cluster{Admin: f.cluster.admin}
 	active, err := cluster.List(ctx)
 	if err == nil && slices.ContainsFunc(active, f.is) {
 		_, err = cluster.Clear(ctx, f.added.ID)
 	}
-	// A test may have closed its cluster, or stopped most of the nodes. No other test can use such a cluster.
+	// Ignore the error if the test has closed its cluster, or has stopped most of the nodes. No other test can use that
+	// cluster, so the fault is harmless.
 	if status.Code(err) == codes.NotFound || f.cluster.isClosed.Load() || liveness.IsUnavailable(err) {
 		return nil
 	}

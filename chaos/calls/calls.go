@@ -208,7 +208,7 @@ func (t *Tally) StatsOf(name string, waiting ...history.Line) Stats {
 
 // StatsIn is like StatsOf, for the requests of a window.
 func (t *Tally) StatsIn(name string, w Window, waiting ...history.Line) (s Stats) {
-	// Only the result of a request shows to which fault it belongs, so the requests in flight use w itself.
+	// Attributing a request to a fault needs the request's result, so only finished requests are filtered in that way.
 	finished := w
 	if w.Attribute != nil {
 		finished = w.Among(t.SamplesOf(name))

@@ -54,14 +54,15 @@ type Window struct {
 	From, To int64
 	// IsFaulty adds the requests that were in flight at From or at To, because a fault in the window can have affected them.
 	IsFaulty bool
-	// Attribute, if set, gets all requests of a group, and returns a test for the requests that belong to the window's fault.
+	// Attribute, if set, separates this window's requests from those of a neighboring fault. It receives all requests of a
+	// group, and returns a function that reports whether a request belongs to this window's fault.
 	Attribute func(group []Sample) func(Sample) bool
 
-	// belongs is the result of Attribute, once Among has been called.
+	// belongs is the function that Attribute has returned. It is nil until Among has been called.
 	belongs func(Sample) bool
 }
 
-// Among returns the window for one group of requests. Only such a window omits the requests that belong to another fault.
+// Among returns a copy of the window that omits the group's requests that belong to a neighboring fault.
 func (w Window) Among(group []Sample) Window {
 	if w.Attribute != nil {
 		w.belongs = w.Attribute(group)

@@ -38,7 +38,7 @@ type Experiment struct {
 	Runtime           Runtime
 	Programs          []*Program
 	Safeguards        []*Safeguard
-	// Figures holds the probes that flags such as --threshold have named. They run after everything else.
+	// Figures holds the probes that were created for --threshold and --figure. They run after all other probes.
 	Figures []*Activity
 	// Cluster holds what the file states about its cluster.
 	Cluster Cluster
@@ -193,7 +193,8 @@ type Postern struct {
 	// is empty. If Period is empty, the measurement covers the whole run so far.
 	Period Period
 	Step   string
-	// IsFigure is true for a probe of Experiment.Figures. Its percentile needs enough requests to differ from their maximum.
+	// IsFigure is true for a probe in Experiment.Figures. If such a probe measures a percentile, it has no result until there
+	// are enough requests, such as 100 for a p99.
 	IsFigure bool
 }
 

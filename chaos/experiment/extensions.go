@@ -178,7 +178,8 @@ func (e *Experiment) Activities() []*Activity {
 	return out
 }
 
-// CountCheckedSteps returns the number of the method's steps up to the last check. The later steps can only clean up.
+// CountCheckedSteps returns how many of the method's steps come before or at its last check. The steps after that check are
+// treated as clean-up.
 func (e *Experiment) CountCheckedSteps() (count int) {
 	if e.Hypothesis != nil || e.Client != nil {
 		return len(e.Method)

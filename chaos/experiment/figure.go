@@ -48,7 +48,7 @@ func cutWord(text string) (word, rest string) {
 	return word, strings.TrimSpace(rest)
 }
 
-// AddFigure makes the runs of the experiment measure a probe from ParseFigure at their end.
+// AddFigure adds a probe from ParseFigure to the experiment. Each run measures that probe when it ends.
 func (e *Experiment) AddFigure(name string, probe *Postern) error {
 	if problem := probe.periodProblem(slices.Concat(e.Method, e.Rollbacks)); problem != "" {
 		return errors.New(problem)

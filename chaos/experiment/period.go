@@ -53,7 +53,8 @@ func (p *parser) checkPeriods(e *Experiment) {
 	}
 }
 
-// periodProblem returns why the period of a probe does not exist after the earlier steps, or "".
+// periodProblem returns an error message if the probe names a period that the earlier steps have not created, such as "during"
+// without a fault. Otherwise it returns "".
 func (p *Postern) periodProblem(earlier []*Activity) string {
 	hasFault := slices.ContainsFunc(earlier, func(step *Activity) bool {
 		return step.IsFault() && (p.Step == "" || p.Step == step.Name)

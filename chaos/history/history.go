@@ -337,7 +337,8 @@ func New(out io.WriteCloser, now func() time.Time, also func(Line)) *Recorder {
 	return &Recorder{epoch: now(), now: now, out: bufio.NewWriterSize(out, 64<<10), file: out, onLine: also}
 }
 
-// Beside starts a second history with the same clock, whose lines are only passed to also.
+// Beside returns a second Recorder with the same clock. That Recorder stores nothing, and only passes each line to the function
+// also.
 func (r *Recorder) Beside(also func(Line)) *Recorder {
 	return &Recorder{epoch: r.epoch, now: r.now, onLine: also}
 }

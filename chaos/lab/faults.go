@@ -42,7 +42,7 @@ type activeFault struct {
 	metTraffic func() bool
 	// hasSuccessor is true once this run has begun to inject a fault that replaces this one.
 	hasSuccessor atomic.Bool
-	// hasOutlastedChecks is true if the fault was in force when the run began to clean up.
+	// hasOutlastedChecks is true if the fault was still active when the run began to clean up.
 	hasOutlastedChecks atomic.Bool
 	done               chan struct{}
 	stop               context.CancelFunc
@@ -117,8 +117,8 @@ func (l *Lab) InjectFault(ctx context.Context, f fault.Fault, lasts time.Duratio
 // maxHandoverWait limits how long the end of one fault may delay the next fault.
 const maxHandoverWait = 250 * time.Millisecond
 
-// awaitDueFaults lets the faults on requests whose time is over end before the next fault begins. A request then gets at most one of
-// the two faults, and its time shows which.
+// awaitDueFaults waits until the faults on requests whose duration has passed are cleared. The next fault begins only
+// afterwards, so at most one of the two faults affects a request, and the request's time shows which one.
 func (l *Lab) awaitDueFaults(ctx context.Context) {
 	l.mu.Lock()
 	faults := slices.Collect(maps.Values(l.activeFaults))
@@ -139,8 +139,8 @@ func (h *activeFault) isDue() bool {
 	return h.duration > 0 && time.Since(h.injection.Began) >= h.duration
 }
 
-// announceSuccessor marks the faults that a later fault replaces, and returns those whose time is not yet over. The other faults
-// are ending anyway, but the supervisor may get the later fault first.
+// announceSuccessor marks the active faults that a later fault will replace. It returns the marked faults that still have time
+// left. The other marked faults are being cleared already, but the later fault may reach the supervisor first.
 func (l *Lab) announceSuccessor(later fault.Fault) (cutShort []*activeFault) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -318,7 +318,8 @@ func (l *Lab) restartAfterPowerFailure(ctx context.Context, h *activeFault) (fai
 	return failures, err
 }
 
-// BeginCleanUp lets the experiment end the faults that are still in force, by deleting an API or by a reset.
+// BeginCleanUp marks the faults that are still active. The experiment's clean-up may then end these faults, by deleting an API
+// or by a reset, without causing an error.
 func (l *Lab) BeginCleanUp(ctx context.Context) {
 	l.mu.Lock()
 	removable := maps.Clone(l.activeFaults)
@@ -329,7 +330,7 @@ func (l *Lab) BeginCleanUp(ctx context.Context) {
 	if len(removable) == 0 {
 		return
 	}
-	// After an error, no fault is excused.
+	// If the list cannot be read, no fault is marked.
 	listed, _ := l.client.ListFaults(ctx)
 	for _, h := range removable {
 		// The list shows only the newest of several identical faults, so their IDs cannot be compared.

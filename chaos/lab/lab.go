@@ -35,7 +35,7 @@ type Lab struct {
 	FollowOutage func(context.Context, fault.Fault) (finish func() (met bool))
 	// HasLoad is true if the built-in load runs. The edges cannot tell its hits in a lost zone or region from the user's.
 	HasLoad bool
-	// HasProgram is true if the run judges the user's requests, about which a failed health check says nothing.
+	// HasProgram is true if the run judges the user's requests. Health checks then do not count as hits.
 	HasProgram bool
 
 	client   *processes.Client

@@ -84,7 +84,8 @@ func (l *Load) invokePolicyAPI(ctx context.Context, c *client, n int) {
 	})
 }
 
-// recordPolicyResponse records what the policy has decided. An injected 403 has no error type, and is no such decision.
+// recordPolicyResponse records the policy's decision. It ignores a 403 that a fault has injected, which it recognizes by the
+// missing error type.
 func recordPolicyResponse(line *history.Line, resp *http.Response, body []byte) {
 	line.Version, _ = strconv.ParseUint(resp.Header.Get("x-postern-version"), 10, 64)
 	switch {

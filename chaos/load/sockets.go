@@ -30,7 +30,7 @@ import (
 
 // Sockets is the Transport to a cluster of real processes.
 type Sockets struct {
-	// IsBesideProgram is true if the run has the user's program, so that the load's requests must be no hits.
+	// IsBesideProgram is true if the user's program runs too. The load's requests then do not count as hits.
 	IsBesideProgram bool
 
 	Record  *history.Recorder

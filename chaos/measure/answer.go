@@ -24,7 +24,7 @@ const (
 // Answer says in plain words what clients noticed, with a line for each episode that they noticed. The user's program comes first.
 func (s Summary) Answer() []string {
 	lines := []string{}
-	// The sentence about a program and a single fault can state the total itself.
+	// If a program has run under a single fault, the sentence about that fault already contains the total.
 	needsTotal := s.own != nil && (!s.own.isAtClient || s.own.failedEarly > 0 || len(s.Effects) != 1)
 	isSimple := len(s.Effects) == 1 && !needsTotal
 	for _, e := range s.episodes {

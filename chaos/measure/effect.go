@@ -37,7 +37,7 @@ type Effect struct {
 	// From and To count from the start of the history. To is nil while the fault lasts.
 	From staleness.Duration  `json:"from_ms"`
 	To   *staleness.Duration `json:"to_ms"`
-	// ReplacedBy is as in Step.
+	// ReplacedBy is a copy of Step.ReplacedBy.
 	ReplacedBy string `json:"replaced_by,omitempty"`
 	// HasLaterFaults is true if the figures include the effects of a later fault.
 	HasLaterFaults bool `json:"includes_later_faults,omitempty"`

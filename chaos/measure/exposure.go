@@ -13,6 +13,11 @@ import (
 	"github.com/posternhq/postern/internal/fault"
 )
 
+// This file decides whether a fault could affect a group of requests at all. A program that never used the faulty part passes
+// every limit without having been tested. For example, `process edge1 kill` says nothing about a program whose connections all
+// lead to edge2, and `dns all down` says nothing about a program that keeps its connections. The decision rests on the edges at
+// which the program's requests have arrived, and on the kind of fault.
+
 // AddArrival records that an edge has received a request of the user's program.
 func (s *Set) AddArrival(edge string, at time.Time) {
 	s.mu.Lock()
@@ -23,8 +28,8 @@ func (s *Set) AddArrival(edge string, at time.Time) {
 	s.arrivals[edge] = append(s.arrivals[edge], s.Offset(at))
 }
 
-// LongestUnseenWait returns how long a request of a window may have been waiting at a time, because a fault delays it where no edge
-// can see it. It assumes that no request waits for longer than calls.UserRequestTimeout.
+// LongestUnseenWait returns how long a request in a window may have been waiting by the time now, under a fault that delays
+// requests outside the edges, such as a slow link. The result is at most calls.UserRequestTimeout.
 func (s *Set) LongestUnseenWait(in calls.Window, now int64) (longest time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -44,19 +49,20 @@ func (s *Set) LongestUnseenWait(in calls.Window, now int64) (longest time.Durati
 	return longest
 }
 
-// hasMissed reports whether the requests of a service went around a fault that they could have met.
+// hasMissed reports whether a fault cannot have affected the requests of a service. That is true if the user's program has
+// used only other edges, or if the fault concerns only DNS, and the requests have bypassed DNS.
 func (s *Set) hasMissed(f Fault, service ServiceEffect) bool {
-	mayHaveMet := func(start history.Line) bool {
+	mayHaveAffected := func(start history.Line) bool {
 		if service.IsAtClient {
 			return !s.usedOnlyOtherEdges(f, usertraffic.EdgesWithUnseenFailures(start))
 		}
 		return service.Group != history.Edges || !s.bypassesDNS.Load() || !isOnlyOfDNS(start)
 	}
-	return len(f.starts) > 0 && !slices.ContainsFunc(f.starts, mayHaveMet)
+	return len(f.starts) > 0 && !slices.ContainsFunc(f.starts, mayHaveAffected)
 }
 
 // failsAsBefore reports whether requests failed before a fault too, and none hung during the fault. Their failures then do not
-// show that they have met the fault. Each line that a program logs is such a failure.
+// show that the fault has affected them. For example, each log line on a program's standard output counts as a failure.
 func failsAsBefore(f Fault, all []calls.Sample) bool {
 	before, found := f.Periods[experiment.PeriodBefore]
 	limit := normalLatency(f, all)
@@ -87,31 +93,34 @@ func (s *Set) usedOnlyOtherEdges(f Fault, faulty []string) bool {
 	return usedOthers
 }
 
+// isOnlyOfDNS reports whether the fault that begins at a line of the history affects nothing but DNS servers and their answers.
 func isOnlyOfDNS(start history.Line) bool {
 	// Parse fails only for an operation such as a restart, whose members then decide.
 	f, _ := fault.Parse(start.Value)
 	return f.Kind == fault.DNS || fault.PartsOf(start.Members...)&^fault.PartClients == fault.PartDNS
 }
 
-// MissedSteps names the steps whose faults of single edges the user's program never met. It omits a step if the program met the
-// same fault at another edge, as it must when each edge is restarted in turn.
+// MissedSteps names the steps that broke an edge which the user's program did not use. It omits a step if the same kind of fault
+// has affected the program at another edge, as happens when each edge is restarted in turn.
 func (s Summary) MissedSteps() (names []string) {
 	for _, e := range s.Effects {
-		wasMetElsewhere := func(other Effect) bool {
+		wasAffectedElsewhere := func(other Effect) bool {
 			return other.hasProgram() && !other.hasMissedProgram() && other.atEdges == e.atEdges
 		}
-		if e.hasMissedProgram() && !slices.ContainsFunc(s.Effects, wasMetElsewhere) {
+		if e.hasMissedProgram() && !slices.ContainsFunc(s.Effects, wasAffectedElsewhere) {
 			names = append(names, e.Step)
 		}
 	}
 	return names
 }
 
-// maxMissChance is the highest probability with which a program that shows no effect may have missed a fault.
+// A program without any failure may have missed a partial fault by chance. maxMissChance is the highest such probability that
+// still counts as a test of the program.
 const maxMissChance = 0.01
 
-// UncertainSteps names the steps whose faults the user's program may have missed, because their hits may all be the load's.
-// mayAskNoName is true if the program may have sent no DNS query.
+// UncertainSteps names the steps whose faults may not have affected the user's program, because the built-in load may have
+// caused all the hits. mayAskNoName is true if the program may have sent no DNS query, for example because it keeps its
+// connections.
 func (s Summary) UncertainSteps(mayAskNoName bool) (names []string) {
 	for _, e := range s.Effects {
 		if hasLoad := len(e.Services) > 1; hasLoad && e.hasProgram() && e.mayHaveHitOnlyLoad(mayAskNoName) {

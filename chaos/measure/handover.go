@@ -23,7 +23,8 @@ func (f Fault) hasSuccessor(later Fault) bool {
 	return from > f.During().To-minPeriod && from >= f.During().From+minPeriod
 }
 
-// withHandovers returns faults of which no two that follow each other share a time or a request. The faults are sorted by their start.
+// withHandovers adjusts faults that follow each other, so that no instant and no request belongs to both. The argument must be
+// sorted by the faults' start.
 func withHandovers(faults []Fault) []Fault {
 	divided := slices.Clone(faults)
 	for i, f := range faults {
@@ -48,8 +49,8 @@ func withHandovers(faults []Fault) []Fault {
 	return divided
 }
 
-// divide returns the tests for whether a request of a group may belong to the earlier fault, and to the later fault. A nil handover
-// excludes no request.
+// divide returns two functions, which report whether a request of the group counts for the earlier fault, and for the later
+// fault. For a nil handover, both functions accept every request.
 func (h *handover) divide(group []calls.Sample) (isOfEarlier, isOfLater func(calls.Sample) bool) {
 	isShared := func(s calls.Sample) bool {
 		return h != nil && s.Sent < h.earlier.During().To && s.Ended >= h.later.During().From
@@ -73,7 +74,8 @@ func (h *handover) divide(group []calls.Sample) (isOfEarlier, isOfLater func(cal
 	earlierFails := slices.ContainsFunc(group, func(s calls.Sample) bool {
 		return s.IsError() && h.earlier.During().Contains(s) && isOfEarlier(s)
 	})
-	// A failure must not vanish if it is the only sign of the faults, as when the later fault has `first 1`.
+	// If neither fault has any other failure, count this failure for the later fault. Otherwise the only failure under `first
+	// 1` could be lost.
 	isOfLater = func(s calls.Sample) bool {
 		return !isShared(s) || s.IsError() && !earlierFails && !laterFails
 	}

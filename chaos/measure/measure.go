@@ -82,7 +82,7 @@ type Summary struct {
 	Failures Failures
 
 	episodes []episode
-	// own is nil unless the user's program has reported its requests, or the edges have seen one of the user's requests fail.
+	// own is set if the user's program has reported its requests, or if one of the user's requests has failed at an edge.
 	own *ownTotals
 }
 

@@ -8,15 +8,15 @@ import (
 	"github.com/posternhq/postern/chaos/staleness"
 )
 
-// ownTotals counts all of the user's requests, so that the answer agrees with the client's own log. An answer states this total
-// once, and its other counts are parts of the total.
+// ownTotals counts all of the user's requests, so that the summary agrees with the client's own log. The summary states this
+// total once, and its other counts are parts of the total.
 type ownTotals struct {
 	requests, failed int
 	// isAtClient is true if the user's program has reported the requests, and false if the edges have.
 	isAtClient bool
 	// failedEarly counts the failures before the first fault.
 	failedEarly int
-	// hasExited is true if the program has ended by itself, perhaps in a request that it never reported.
+	// hasExited is true if the program has exited before it was stopped. Its last request may then be unreported.
 	hasExited bool
 }
 
@@ -92,7 +92,8 @@ func (t *ownTotals) describeEpisode(e Effect, s ServiceEffect, isWholeRun bool) 
 	return text + "." + s.describeLateRecovery(e) + s.describePeriods(), true
 }
 
-// describePeriods divides the user's failures between the periods of a fault, if some came after the fault.
+// describePeriods says how many of the user's requests failed during a fault, and how many after it. It does so only if some
+// failed after it.
 func (s ServiceEffect) describePeriods() string {
 	d := s.damage
 	if s.Group != calls.Own || d.failedAfter == 0 {

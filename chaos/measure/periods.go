@@ -17,7 +17,7 @@ type Step struct {
 	Name string
 	// Fault describes what the step did, such as "process n1 kill".
 	Fault string
-	// ReplacedBy is the later fault of the same target that has ended this fault, or "".
+	// ReplacedBy is the text of a later fault that has replaced this fault, or "".
 	ReplacedBy string
 	// Start and End limit the time in which the step ran.
 	Start, End time.Time

@@ -100,8 +100,9 @@ func (s *subject) pairWithPolicy(old *subject, processors int) (pairs []pair) {
 	return slices.Insert(pairs, 0, pair{now: s.seriesOf("", processors), old: []*series{old.seriesOf("", processors)}})
 }
 
-// pairOwnClasses pairs each of the subject's classes with the same requests under the first policy, which may be the subject.
-// The classes therefore do not depend on the order of the policies.
+// pairOwnClasses returns a pair for the subject's allowed requests, and one for its denied requests. Each pair compares those
+// requests with their time under the first policy, unless the subject is that policy. Unlike in pairWithPolicy, the groups of
+// requests do not depend on the order of the policies.
 func (s *subject) pairOwnClasses(first *subject, processors int) []pair {
 	pairs := s.pairWithBaseline(nil, processors)
 	for i, p := range pairs {

@@ -66,10 +66,11 @@ func describePolicies(comparisons []Comparison, old *Summary, others []*Summary)
 	return strings.Join(sentences, " ")
 }
 
-// HowChangeIsTaken explains a Comparison for which IsUnlikeMedians is true.
+// HowChangeIsTaken is the explanation that is printed if Comparison.IsUnlikeMedians is true.
 const HowChangeIsTaken = "the comparison is the median ratio of every new run to every old run"
 
-// IsUnlikeMedians reports whether the change differs visibly from the ratio of the two times, as it can if the runs scatter.
+// IsUnlikeMedians reports whether Change differs by more than 1% from the ratio of the two medians. That can happen if the runs
+// vary widely.
 func (c Comparison) IsUnlikeMedians() bool {
 	const rounding = 0.01
 	return c.Change != nil && math.Abs((1+c.Change.Center/100)*c.Old.Center/c.New.Center-1) > rounding

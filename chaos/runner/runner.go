@@ -64,7 +64,8 @@ type Config struct {
 	MeasureRecovery func(ctx context.Context, bound time.Duration) (time.Duration, error)
 	// AwaitRecovery, if set, waits until restarted processes are ready. It does not wait while a fault is in force.
 	AwaitRecovery func(ctx context.Context) error
-	// BeginCleanUp, if set, is called before the rollbacks, and before the steps of the method that no check follows.
+	// BeginCleanUp, if set, is called when no more checks follow: after the method's last check, and again before the
+	// rollbacks.
 	BeginCleanUp func(ctx context.Context)
 	// Environment is the environment of programs. If it is nil, they inherit this process's environment.
 	Environment []string

@@ -72,7 +72,7 @@ type Figure struct {
 	MayFallBeWorse bool `json:"fall_may_be_worse,omitempty"`
 	// IsAtClient is true if the figure comes from the results of the user's program.
 	IsAtClient bool `json:"at_client,omitempty"`
-	// group says whose requests the figure describes. Only the results of figuresOf have it.
+	// group names the requests that the figure describes, such as own or edges. Only figuresOf sets it.
 	group string
 }
 
@@ -199,7 +199,7 @@ func readingsOf(outcome verdict.Outcome, summary measure.Summary) []Reading {
 				l.addPeriod(service, experiment.PeriodDuring, ordinary)
 				l.addPeriod(service, experiment.PeriodAfter, detail)
 			case service.IsAtClient:
-				// The program's worst request may precede the later fault.
+				// Include the period "during" too, because the program's slowest request may have come before the later fault.
 				l.addPeriod(service, experiment.PeriodDuring, ordinary)
 			}
 		}
@@ -306,7 +306,8 @@ func figuresOf(e *experiment.Experiment) (figures []Figure) {
 	return figures
 }
 
-// groupOfFigure returns the requests of a probe that a flag has named, or "" for a probe of the file.
+// groupOfFigure returns the group of requests, such as own, that a probe from --threshold or --figure measures. It returns ""
+// for a probe in the experiment's file.
 func groupOfFigure(p *experiment.Postern) string {
 	if p.IsFigure {
 		return p.Calls
@@ -338,10 +339,11 @@ func Measure(name string, e *experiment.Experiment) (Figure, error) {
 	return Measure(name, e)
 }
 
-// MeasureFiguresOf makes the runs of an experiment measure the figures that the flags of a baseline have named.
+// MeasureFiguresOf adds a probe to an experiment for each figure that the baseline has measured because of --threshold or
+// --figure.
 func MeasureFiguresOf(baseline *Series, e *experiment.Experiment) {
 	for _, row := range baseline.Summarize("").Rows {
-		// After an error, the comparison reports that the figure is missing.
+		// An error is ignored here, because the comparison later reports that the figure is missing.
 		_, _ = Measure(row.Name, e)
 	}
 }

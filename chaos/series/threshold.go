@@ -23,7 +23,8 @@ type Threshold struct {
 	limit  float64
 	// isFloor is true for > and >=, and allowsLimit for <= and >=.
 	isFloor, allowsLimit bool
-	// group says whose requests the figure describes, and measurement is the probe that its name stands for, or nil.
+	// group names the requests that the figure describes, such as own. measurement is the probe that measures the figure, or
+	// nil.
 	group       string
 	measurement *experiment.Postern
 }
@@ -54,14 +55,14 @@ func ParseThreshold(text string, e *experiment.Experiment) (Threshold, error) {
 	return t, nil
 }
 
-// NeedNoLoad reports whether a question's thresholds limit only the user's program, while the built-in load would hide whether that
-// program has met a fault.
+// NeedNoLoad reports whether a run with --fault should turn the built-in load off. It should if all thresholds limit the user's
+// program, and the load's hits would hide whether a fault has affected that program.
 func NeedNoLoad(thresholds []Threshold, e *experiment.Experiment) bool {
 	isOfOthers := func(t Threshold) bool { return t.group != calls.Own }
 	if e.Client == nil || !e.IsQuestion || len(thresholds) == 0 || slices.ContainsFunc(thresholds, isOfOthers) {
 		return false
 	}
-	// Any other fault may depend on the load for its hits.
+	// Keep the load for any other kind of fault, which may get no hits without the load.
 	return !slices.ContainsFunc(e.Method, func(a *experiment.Activity) bool {
 		return a.Provider.Postern == nil || !a.Provider.Postern.Fault.HitsAnyClient()
 	})
@@ -106,7 +107,8 @@ func JudgeOf(thresholds []Threshold) verdict.ThresholdJudge {
 				result.Result = verdict.NotChecked
 				result.Observed = why
 			}
-			// Unlike a probe, the figures that every run has count only the built-in load under the name edges.
+			// In the standard figures of a run, the group edges contains only the built-in load. In a probe, that group also
+			// contains the user's requests.
 			isProbe := slices.ContainsFunc(outcome.Figures, func(p verdict.Probe) bool { return p.Name == t.Figure })
 			if isProbe || t.group == calls.Own {
 				result.Measurement = t.measurement
@@ -117,7 +119,8 @@ func JudgeOf(thresholds []Threshold) verdict.ThresholdJudge {
 	}
 }
 
-// whyUnmeasured returns why the figure has no value, or lacks one of the faults. It returns "" if it knows no reason.
+// whyUnmeasured explains why the figure has no value, or why its value omits one of the run's faults. It returns "" if it finds
+// no reason.
 func (t Threshold) whyUnmeasured(probes []verdict.Probe, summary measure.Summary, hasValue bool) string {
 	if i := slices.IndexFunc(probes, func(p verdict.Probe) bool { return p.Name == t.Figure }); i >= 0 {
 		if probes[i].Value == nil {
@@ -135,7 +138,8 @@ func (t Threshold) whyUnmeasured(probes []verdict.Probe, summary measure.Summary
 	for _, effect := range summary.Effects {
 		for _, service := range effect.Services {
 			figures, hasPeriod := service.Periods[p.Period]
-			// A program sends few requests if they hang, so the other faults cannot stand in for such a fault.
+			// A program whose requests hang sends only a few. The value from the other faults would hide that fault, so each
+			// fault needs enough requests.
 			isNeeded := !hasValue || service.IsAtClient && p.Period == experiment.PeriodDuring && figures.Requests > 0
 			if service.Group == p.Calls && hasPeriod && isNeeded && figures.Requests < measure.RequestsFor(p.Quantile) {
 				return fmt.Sprintf("at the step %q, %s", effect.Step, measure.DescribeShortage(p.Quantile, figures.Requests))

@@ -57,7 +57,7 @@ type Flow struct {
 	// Rejections counts the errors that are a backend's own 4xx responses. The first of them ended at FirstRejection.
 	Rejections     int
 	FirstRejection time.Time
-	// Answers contains the periods of the successes and the rejections, until the flows have maxAnswers together.
+	// Answers contains the start and the end of each success and each rejection. All flows together store at most maxAnswers.
 	Answers []Period
 }
 
@@ -68,8 +68,8 @@ type Coverage struct {
 	Redirects int
 	Flows     []Flow
 	Gaps      []Gap
-	// Failures contains the periods of the failed requests, and MoreFailures counts the failures beyond maxFailures. Both
-	// omit the requests of gates, as Usage does.
+	// Failures contains the start and the end of each failed request, and MoreFailures counts the failures beyond maxFailures.
+	// Like Usage, both omit the requests that Postern's own gate commands have sent.
 	Failures     []Period
 	MoreFailures int
 	Usage        requestclass.Usage

@@ -121,7 +121,7 @@ func (f faultStep) covers(request usertraffic.Period) bool {
 	return f.known && !request.To.Before(time.Time(f.step.Start)) && isInTime
 }
 
-// isJudgedDuring reports whether an `errors` probe with the period "during" has judged a request.
+// isJudgedDuring reports whether any `errors` probe with the period "during" has counted a request.
 func isJudgedDuring(probes []*runner.Run, faults []faultStep, request usertraffic.Period) bool {
 	for _, f := range faults {
 		if slices.ContainsFunc(probes, func(r *runner.Run) bool { return f.isJudgedBy(r.PosternProvider(), request) }) {

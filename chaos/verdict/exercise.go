@@ -40,7 +40,7 @@ func (d disruption) whyIneffective(j *runner.Journal) string {
 	default:
 		return fmt.Sprintf("it lasted %.1f s, but %s; add pauses: {after: 5}", d.Impact.Duration().Seconds(), advice)
 	}
-	// A pool needs no DNS, and addPoolDoubt lets the user accept that.
+	// A program with a connection pool may need no DNS. addPoolDoubt reports that case as a doubt, which the user can accept.
 	mayMiss := d.Injection != nil && (d.Injection.JudgedByRecovery || j.HasPersistentClient && d.Injection.Fault.IsOfLookups())
 	if d.Hits == 0 && !mayMiss {
 		return fmt.Sprintf("the fault %q hit nothing: %s", p.Fault, p.Fault.WhyNoHits())

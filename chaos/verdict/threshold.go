@@ -13,7 +13,7 @@ import (
 // Threshold is the result of a limit on one of a run's figures. It is a probe that needs no step, so its Run is nil.
 type Threshold struct {
 	Probe
-	// Measurement is the probe that the figure's name stands for. It is nil if the figure cannot include the user's requests.
+	// Measurement is the probe that measures the figure. It is nil if the figure cannot include the user's requests.
 	Measurement *experiment.Postern
 }
 
@@ -25,7 +25,7 @@ const (
 	figureKind    = "figure"
 )
 
-// figuresOf returns the results of the probes that flags have named.
+// figuresOf returns the results of the probes from --threshold and --figure.
 func figuresOf(j *runner.Journal, cfg Config) (figures []Probe) {
 	for _, r := range j.Figures {
 		figure := Probe{Run: r}.judged(nil)
@@ -63,7 +63,8 @@ func withThresholds(findings []Finding, thresholds []Threshold) []Finding {
 	return findings
 }
 
-// withoutJudgedFailures returns the traffic without the failures that thresholds have judged, by the rules for probes.
+// withoutJudgedFailures returns a copy of the traffic without the failed requests that a threshold covers. A threshold covers
+// the same requests as the equivalent probe.
 func withoutJudgedFailures(seen usertraffic.Coverage, thresholds []Threshold, faults []faultStep) *usertraffic.Coverage {
 	for _, t := range thresholds {
 		p := t.Measurement

@@ -104,7 +104,7 @@ type Outcome struct {
 	Findings []Finding `json:"findings"`
 	// Probes holds the result of each probe.
 	Probes []Probe `json:"probes,omitempty"`
-	// Figures holds the results of the probes that flags have named.
+	// Figures holds the results of the probes from --threshold and --figure.
 	Figures []Probe `json:"-"`
 	// Warnings lists the circumstances that weaken the run's conclusions.
 	Warnings []string `json:"warnings,omitempty"`

@@ -47,7 +47,7 @@ func Compare(oldFile, newFile Attachment, isKindGiven bool) (c Comparison) {
 			c.Doubts = append(c.Doubts, "The API's entries under resources differ, and are not compared. "+
 				"If only methods or authorizers differ there, "+fromExport+".")
 		}
-		// What seems to be missing from one file may have moved into its external part.
+		// Stop here, because a setting that seems to be missing from one file may have moved into a file that was not read.
 		if old.externalPart != changed.externalPart {
 			return c
 		}
@@ -68,7 +68,7 @@ func Compare(oldFile, newFile Attachment, isKindGiven bool) (c Comparison) {
 	}
 	if old.hasMethods && changed.hasMethods {
 		c.Compared = append(c.Compared, "the methods' authorization")
-		if (old.hidesGuards || changed.hidesGuards) && !slices.Equal(old.routes(), changed.routes()) {
+		if (old.hidesAuthorization || changed.hidesAuthorization) && !slices.Equal(old.routes(), changed.routes()) {
 			c.Doubts = append(c.Doubts, "The files have different methods, and may not show each method's authorization; "+fromExport+".")
 		}
 		if !isAlike && len(old.content.GetAuthorizers())+len(changed.content.GetAuthorizers()) > 0 {
@@ -114,7 +114,8 @@ func changeOfType(from, to string) []difference.Access {
 	return []difference.Access{{Effect: effect, Who: who, Methods: allMethods}}
 }
 
-// compareCallers reports the groups of callers that only one file admits to some methods. The maps' values are words for the groups.
+// compareCallers reports the groups of callers that can call the methods under only one of the two files. Each map's key
+// identifies a group, and its value describes that group.
 func (c *Comparison) compareCallers(old, changed map[string]string, methods []string) {
 	report := func(effect difference.Effect, groups, others map[string]string) {
 		for _, id := range slices.Sorted(maps.Keys(groups)) {
@@ -127,8 +128,9 @@ func (c *Comparison) compareCallers(old, changed map[string]string, methods []st
 	report(difference.Lose, old, changed)
 }
 
-// doubtAuthorizerCode reports the authorizers that call the same function as before, whose handler, layers or other settings
-// have changed. Such a change proves nothing about access, so the method gives those authorizers their old code back.
+// doubtAuthorizerCode adds a doubt for each authorizer that calls the same function as before, but whose handler, layers or
+// other settings have changed. It then resets the authorizer's URI to the old value, so that the later comparison does not
+// report a change of access.
 func (c *Comparison) doubtAuthorizerCode(old, changed description) {
 	oldCode := map[string]string{}
 	for _, authorizer := range old.content.GetAuthorizers() {

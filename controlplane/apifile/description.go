@@ -20,7 +20,7 @@ const fromExport = "deploy both versions, and pass the output of `aws apigateway
 
 const openAPIFormat = "OpenAPI"
 
-// description holds the settings besides the policy with which a file decides who can call its API.
+// description holds a file's settings that decide who can call its API, apart from the policy.
 type description struct {
 	gaps
 	// format names the kind of file.
@@ -35,7 +35,7 @@ type description struct {
 	isHostHidden bool
 	// endpoints lists the VPC endpoints that are associated with the API.
 	endpoints []string
-	// keys maps a string that identifies each API key to words for its holders.
+	// keys maps a string that identifies each API key to a phrase such as "callers with the API key a".
 	keys    map[string]string
 	content *statev1.Deployment
 	// targets maps the name of each authorizer in a serverless.yml to the text with which the file names its function.
@@ -44,8 +44,9 @@ type description struct {
 	hasMethods bool
 	// isPartial is true if the API may have methods or authorizers from elsewhere, such as another service, a plugin or a template.
 	isPartial bool
-	// hidesGuards is true if a method may only seem to be open. An open method that takes over its requests is then no equal.
-	hidesGuards bool
+	// hidesAuthorization is true if a method that looks open may have an authorization that the file does not show. If the
+	// files then have different methods, the comparison is inconclusive.
+	hidesAuthorization bool
 	// overrides is the canonical text of the CloudFormation resources that add to the API, or replace a part of it.
 	overrides string
 }
@@ -85,7 +86,7 @@ func describeDefinition(root *document.Value) description {
 			d.uncompared["the security of "+method] = strings.Join(requirements, ",")
 			d.isPartial = true
 		}
-		d.hidesGuards = d.isPartial
+		d.hidesAuthorization = d.isPartial
 		if len(api.Errors) == 0 {
 			return d
 		}
@@ -93,10 +94,10 @@ func describeDefinition(root *document.Value) description {
 	}
 	problem := err.Error()
 	if located, ok := errors.AsType[*document.Error](err); ok {
-		// The line is left out, so that the same problem in both files is reported once.
+		// Omit the line number, so that a problem that both files have is reported once.
 		problem = located.Message
 	}
-	// A fragment that has only a policy needs no version.
+	// Ignore the error for a fragment that contains only a policy, because such a file needs no OpenAPI version.
 	if d.hasMethods || definition != nil {
 		d.externalPart = cmp.Or(d.externalPart, problem)
 	}
@@ -154,10 +155,11 @@ func (d description) showsAllMethods() bool {
 	return d.hasMethods && !d.isPartial && d.externalPart == "" && d.overrides == ""
 }
 
-// namesEndpoints reports whether the file states endpoints by their IDs, so that a file of another format can be compared with it.
+// namesEndpoints reports whether the file lists its VPC endpoints by their literal IDs. Only such a list can be compared with a
+// file of another format.
 func (d description) namesEndpoints() bool {
 	isComputed := func(id string) bool { return !strings.HasPrefix(id, "vpce-") }
-	// Only a definition in OpenAPI can leave the associations to the tool that deploys it.
+	// An empty list in an OpenAPI file means nothing, because the tool that deploys the file may add the associations.
 	return (len(d.endpoints) > 0 || d.format != openAPIFormat) && !slices.ContainsFunc(d.endpoints, isComputed)
 }
 

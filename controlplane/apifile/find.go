@@ -36,7 +36,8 @@ var yamlStart = pattern.Lazy(`(?m)^(Statement|openapi|swagger|provider|resourceP
 // ErrNoPolicy means that a file describes a resource that has no policy.
 var ErrNoPolicy = errors.New("the API or domain name has no resource policy")
 
-// Attachment is what a file says about the location of its policy. Its fields are empty if the file does not say.
+// Attachment describes what a policy is attached to, such as a private API or a role. A field is empty if the file does not
+// say.
 type Attachment struct {
 	// Kind is a value of --kind.
 	Kind string
@@ -44,7 +45,7 @@ type Attachment struct {
 	Owner string
 	// IsOfRole is true for an inline policy of a role, which may be longer than a managed policy.
 	IsOfRole bool
-	// IsQuoted is true if the whole file is a policy in the quoting in which AWS returns it.
+	// IsQuoted is true if the file contains only a policy, as the escaped JSON string that AWS returns.
 	IsQuoted bool
 	// IsOfDomain is true for the policy of a private domain name, and Domain is the ARN for which an edge evaluates that policy.
 	IsOfDomain bool
@@ -59,7 +60,8 @@ func (a Attachment) DescribesAPI() bool { return a.describe != nil }
 // Policy is the JSON of a policy.
 type Policy struct {
 	JSON []byte
-	// source is the text of the file. It is nil if no values for placeholders would make the file acceptable.
+	// source is the text of the file, in which Placeholders searches. It is nil for a format that is never accepted, such as
+	// HCL.
 	source []byte
 	Attachment
 }
@@ -84,12 +86,12 @@ func find(text []byte) (Policy, error) {
 	if isQuoted {
 		text = []byte(plain)
 	}
-	// The limit on the size also limits what aliases may add.
+	// The second argument keeps YAML aliases from expanding the document beyond the file's size.
 	root, syntaxErr := document.Parse(text, len(text))
 	if found, err := findInContainer(root); found.JSON != nil || err != nil {
 		return found, err
 	}
-	// Regular expressions are slow, and the start of a file shows its format.
+	// Search only the start of the file, which shows its format, because regular expressions are slow.
 	start := bytes.TrimSpace(text)
 	start = start[:min(len(start), 256<<10)]
 	isJSON := bytes.HasPrefix(start, []byte("{"))
@@ -98,7 +100,7 @@ func find(text []byte) (Policy, error) {
 		return Policy{source: text}, errors.New("this is a Terraform template, not a policy: " + fromTerraform)
 	case root.Get("Statement") != nil:
 		found, err := embeddedPolicy(root)
-		// The original text keeps the exact positions, unless it calls Fn::Sub.
+		// Use the original text, which keeps the exact positions, unless a Fn::Sub had to be replaced.
 		if isJSON && !containsValue(root, (*document.Value).CallsFunction) {
 			found = text
 		}
@@ -132,7 +134,7 @@ func withoutHeredoc(text []byte) []byte {
 	return append(blankLines, body[len(bytes.TrimSpace(match[0])):]...)
 }
 
-// withExpression adds the cause to a syntax error that disappears if the expressions in lists are quoted.
+// withExpression explains a YAML syntax error if its cause is an unquoted ${…} in a list.
 func withExpression(syntaxErr error, text []byte) error {
 	match := expressionInList().FindSubmatch(text)
 	if match == nil {

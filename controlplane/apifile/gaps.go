@@ -13,14 +13,17 @@ import (
 // gaps holds what the description of a file leaves out, according to the file's table of settings.
 type gaps struct {
 	root *document.Value
-	// uncompared maps the location of each setting that may decide access, and is not compared, to its canonical text.
+	// uncompared holds the settings that may decide access, but whose effect is unknown. It maps each setting's location, such
+	// as provider.usagePlan, to its canonical text.
 	uncompared map[string]string
 	// ofPlugins is like uncompared, for the list of plugins and for their settings in functions.
 	ofPlugins map[string]string
-	// externalPart says which part may decide access, and has its value outside the file. It is empty if no part does.
+	// externalPart describes a setting that may decide access, but whose value is outside the file. It is empty if there is no
+	// such setting.
 	externalPart string
-	// choices maps the location of each compared setting that chooses among values of the file, as by the stage, to a text with
-	// the setting and all those values. unknownChoice is like externalPart for these settings.
+	// choices holds the compared settings that select one of several values in the file, such as ${self:custom.${opt:stage}}.
+	// It maps each setting's location to a text that contains the setting and all those values. unknownChoice describes the
+	// first such setting.
 	choices       map[string]string
 	unknownChoice string
 }
@@ -101,8 +104,8 @@ func (g *gaps) section(location string, v *document.Value, rows []setting) {
 	}
 }
 
-// requireValues notes a variable in a value that is compared. A variable of the command line, such as the stage, may be a part of a
-// string, because that part is the same for both files.
+// requireValues records each variable that hides a part of a compared value. It allows a variable from the command line inside
+// a longer string, as in "key-${opt:stage}", because that variable has the same value for both files.
 func (g *gaps) requireValues(location string, v *document.Value) {
 	text := expanded(g.root, v.Text)
 	g.followVariables(location, text)
@@ -113,7 +116,7 @@ func (g *gaps) requireValues(location string, v *document.Value) {
 		}
 	}
 	if v.Tag == "If" {
-		// The arguments of !If are no set.
+		// The order of the arguments of !If matters, but the comparison treats lists as sets.
 		g.noteUncompared(location, v)
 	}
 	for _, item := range v.Items {
@@ -143,7 +146,8 @@ func (g *gaps) noteUncompared(location string, v *document.Value) {
 	g.followVariables(location, g.uncompared[location])
 }
 
-// followVariables records the values on which an expanded text still depends. A commit can also change a file that the text includes.
+// followVariables records the values in the file that the remaining variables of a text refer to. It also records an included
+// file, because that file may have changed too.
 func (g *gaps) followVariables(location, text string) {
 	if variable := fileVariable().FindString(text); variable != "" {
 		g.noteExternal(location, variable)

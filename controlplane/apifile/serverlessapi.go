@@ -20,9 +20,10 @@ type serverlessReader struct {
 	content *statev1.Deployment
 	// preflights holds the methods that the setting cors adds.
 	preflights []*apigatewayv1.Resource
-	// code maps the name and the logical ID of each function to what it runs, which identifies an authorizer.
+	// code maps the name and the logical ID of each function to a text with its handler, layers and other settings. Two
+	// authorizers are equal only if these texts are equal.
 	code map[string]string
-	// targets is as in description.
+	// targets becomes description.targets.
 	targets map[string]string
 }
 
@@ -46,7 +47,8 @@ func describeServerless(root *document.Value) description {
 			}
 		}
 	}
-	// The comparison takes the last method or authorizer of a name, as the framework does. That method must be an event's own.
+	// Put the preflight methods first. If two methods have the same name, the last one wins, as in the framework, and that must
+	// be the event's explicit method.
 	r.content.Resources = slices.Concat(r.preflights, r.content.Resources)
 	d := description{
 		gaps:         gapsOf(root, r.settings()),
@@ -70,18 +72,18 @@ func describeServerless(root *document.Value) description {
 	var overrides []string
 	for _, f := range r.overrides() {
 		isMethod := strings.HasPrefix(f.Key, "ApiGatewayMethod") || r.typeOf(f.Value) == "AWS::ApiGateway::Method"
-		d.hidesGuards = d.hidesGuards || isMethod
+		d.hidesAuthorization = d.hidesAuthorization || isMethod
 		d.requireValues(f.Key, f.Value)
 		text := expanded(root, f.Value.Canonical())
 		overrides = append(overrides, f.Key+":"+text+r.code[generatedFunctionIn(text)])
 	}
 	for location, choice := range d.choices {
-		// Any of the values may name the function of an authorizer.
+		// Any of the possible values may name an authorizer's function, so include that function's settings.
 		for _, name := range functionName().FindAllString(choice, -1) {
 			d.choices[location] += cmp.Or(r.code[name], r.code[generatedFunctionIn(name)])
 		}
 		d.isPartial = true
-		d.hidesGuards = true
+		d.hidesAuthorization = true
 	}
 	slices.Sort(overrides)
 	d.overrides = strings.Join(overrides, ",")
@@ -120,7 +122,7 @@ func (r *serverlessReader) resources() (all []document.Field) {
 	return all
 }
 
-// overrides returns the resources with which a file adds to its API or to the way there, or replaces a part of the API.
+// overrides returns the CloudFormation resources that extend or override the API, or that affect the network path to the API.
 func (r *serverlessReader) overrides() []document.Field {
 	return slices.DeleteFunc(r.resources(), func(f document.Field) bool {
 		switch kind := r.typeOf(f.Value); kind {
@@ -145,7 +147,7 @@ func (r *serverlessReader) typeOf(resource *document.Value) string {
 
 func (r *serverlessReader) text(v *document.Value) string { return valueOf(r.root, v) }
 
-// isTrue follows the framework, for which any string such as "yes" or "no" is true.
+// isTrue interprets a value as the framework does, for which a string such as "no" is true as well.
 func (r *serverlessReader) isTrue(v *document.Value) bool {
 	return !resolved(r.root, v).IsNull() && !slices.Contains([]string{"", "0", "false"}, strings.ToLower(r.text(v)))
 }
@@ -239,7 +241,7 @@ func (r *serverlessReader) identifyFunction(target string) string {
 	if code != "" && strings.HasPrefix(target, `{"GetAtt":`) {
 		return code
 	}
-	// Any other expression may add an alias, or name the function of another stack.
+	// Keep the text of any other expression, because it may add an alias, or name a function in another stack.
 	return cmp.Or(r.code[target], code+target)
 }
 

@@ -14,7 +14,7 @@ type setting struct {
 	usual string
 }
 
-// A role says that a setting is compared, or why the setting cannot decide access.
+// A role says whether a setting is compared. For a setting that is ignored, it gives the reason.
 type role int
 
 const (
@@ -32,9 +32,10 @@ const (
 	runsBackend
 	// controlsTool marks a setting that affects only how a project is built and deployed.
 	controlsTool
-	// belongsToPlugin marks a setting that is not examined, although a pass names it if it differs.
+	// belongsToPlugin marks a setting that is ignored. If it differs, the summary says that it was not examined.
 	belongsToPlugin
-	// isOnlyReferredTo marks a value that has an effect only through a reference, which is followed or doubted where it stands.
+	// isOnlyReferredTo marks a value that has an effect only if another setting refers to it. The value is examined together
+	// with that setting.
 	isOnlyReferredTo
 )
 
@@ -44,7 +45,7 @@ var restAPISettings = []setting{
 	{names: "policy", role: isPolicy},
 	{names: "disableExecuteApiEndpoint", role: isCompared},
 	{names: "endpointConfiguration", members: []setting{{names: "types vpcEndpointIds", role: isCompared}, ipAddressType}},
-	// The file has no methods, so it does not show whether any needs a key.
+	// The output of get-rest-api has no methods, so it does not show whether the source of API keys matters.
 	{names: "apiKeySource", usual: "HEADER"},
 	{names: "endpointAccessMode", usual: "BASIC"},
 	{names: "id name description version createdDate warnings tags rootResourceId apiStatus* ResponseMetadata", role: describes},
@@ -127,7 +128,8 @@ var providerSettings = []setting{
 var eventSettings = setting{names: "events", members: []setting{
 	{names: "http", members: []setting{
 		{names: "method path private", role: isCompared},
-		// Only the added method is compared. The gateway admits a call whatever its origin.
+		// Only the OPTIONS method that cors adds is compared. The allowed origins are ignored, because the gateway admits calls
+		// from any origin.
 		{names: "cors", members: []setting{{names: "*", role: handlesContent}}},
 		{names: "authorizer", members: []setting{
 			{names: "type name arn authorizerId scopes identitySource identityValidationExpression resultTtlInSeconds", role: isCompared},

@@ -15,7 +15,8 @@ var serverlessVariable = pattern.Lazy(`\$\{\s*((self|opt|env|param|sls|ssm|cf|fi
 // commandVariable matches a variable whose value comes from the command that deploys a project, and not from the project.
 var commandVariable = pattern.Lazy(`^\$\{\s*(opt|sls|aws):[^$]*$`)
 
-// stageVariable matches a variable that stands for the stage, whose name has no dot.
+// stageVariable matches a variable for the stage, such as ${opt:stage}. A stage's name contains no dot, so it is one key in a
+// path.
 var stageVariable = pattern.Lazy(`\$\{\s*(opt:|sls:|self:provider\.)stage\s*(,[^{}]*)?\}`)
 
 // variableSource matches the name of the source from which a variable, or its fallback, takes a value.
@@ -24,19 +25,23 @@ var variableSource = pattern.Lazy(`[{,]\s*(\w+)(:[^:]|[(.])`)
 // fileVariable matches the start of a variable that includes a file.
 var fileVariable = pattern.Lazy(`(\$\{|,)\s*file\([^}"]{0,100}\}?`)
 
-// anyVariable is like serverlessVariable, but also matches the sources that plugins add, and so the variables of IAM policies too.
+// anyVariable is like serverlessVariable, but also matches the sources that plugins add. It therefore matches IAM's policy
+// variables too.
 var anyVariable = pattern.Lazy(`\$\{\s*(ssm\.|cf\.|\w+\(|\w+:[^:])[^}]{0,100}\}?`)
 
-// referenceStart matches the fixed start of a reference to the same file, and the dollar sign of a variable that continues it.
+// referenceStart matches the constant prefix of a reference within the file. In ${self:custom.${env:A}}, it captures self,
+// "custom." and the $ of the nested variable.
 var referenceStart = pattern.Lazy(`[{,]\s*(self|param):([\w.*-]*)(\$?)`)
 
-// fallback matches the end of a variable from its fallback on, which may be a secret.
+// fallback matches a variable's default value, as in ${env:KEY, 'secret'}. Messages omit that value, because it may be a
+// secret.
 var fallback = pattern.Lazy(`,.*`)
 
 // ownVariable matches a reference to another value in the same file.
 var ownVariable = pattern.Lazy(`\$\{\s*self:([\w.-]+)\s*\}`)
 
-// resolved follows a value that is only one such reference. It returns any other value unchanged.
+// resolved returns the referenced value if v consists of a single reference such as ${self:custom.a}. It returns any other
+// value unchanged.
 func resolved(root, v *document.Value) *document.Value {
 	for range maxExpansions {
 		match := ownVariable().FindStringSubmatch(textOf(v))
@@ -62,7 +67,8 @@ func hasOutsideSource(text string) bool {
 // sourcesOf returns the parts of the file from which the variables in a text may take their values, by their locations.
 func sourcesOf(root *document.Value, text string) map[string]*document.Value {
 	sources := map[string]*document.Value{}
-	// The stage can be any key, and its fallback can be a reference.
+	// Replace the stage with a wildcard, because it can be any key. Append the stage's variable too, because its default value
+	// can be a reference.
 	text = stageVariable().ReplaceAllString(text, "*") + strings.Join(stageVariable().FindAllString(text, -1), "")
 	for _, match := range referenceStart().FindAllStringSubmatch(text, -1) {
 		path := match[2] + strings.Replace(match[3], "$", "*", 1)
@@ -77,7 +83,8 @@ func sourcesOf(root *document.Value, text string) map[string]*document.Value {
 	return sources
 }
 
-// addSources adds the values at a path below v. A list or a variable on the way stands for everything below it.
+// addSources adds the values at a path below v. If the path passes through a list or a variable, it adds that whole list or
+// variable.
 func addSources(sources map[string]*document.Value, location string, v *document.Value, path string) {
 	if path == "" || v.Kind == document.List || strings.HasPrefix(v.Text, "${") {
 		sources[location] = v

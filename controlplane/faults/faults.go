@@ -31,7 +31,7 @@ type Cluster struct {
 	Patience time.Duration
 	// CountsHits makes List ask the nodes and edges for the hits of the faults that no supervisor holds.
 	CountsHits bool
-	// IsHolder is true for a command that ends its faults before it exits.
+	// IsHolder is true for a command that clears its faults before it exits, such as `fault add -- PROGRAM`.
 	IsHolder bool
 }
 
@@ -45,7 +45,7 @@ type Active struct {
 	Hits *int64 `json:"hits,omitempty"`
 	// HitsIncomplete is true if Hits may be too low, because a process has restarted or does not respond.
 	HitsIncomplete bool `json:"hits_incomplete,omitempty"`
-	// SetAt tells a stored fault from an equal one that has replaced it.
+	// SetAt is the time at which the fault was stored. It distinguishes the fault from an identical fault that has replaced it.
 	SetAt int64 `json:"-"`
 }
 

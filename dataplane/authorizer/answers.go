@@ -41,8 +41,8 @@ type Freshness struct {
 // maxKept limits the number of cached answers, each of which takes a few kilobytes.
 const maxKept = 10_000
 
-// Of returns the answer for a caller. It calls ask unless a fresh answer is cached; concurrent calls for
-// the same caller share one call of ask, which therefore must not end with one of their clients.
+// Of returns the authorizer's result for a caller. It calls ask unless a fresh result is cached. Concurrent calls for the same
+// caller share one call of ask, so ask must continue if one client disconnects.
 func (a *Answers) Of(p *Plan, identity []string, f Freshness, ask func() (*Answer, error)) (*Answer, error) {
 	if !p.IsCached() {
 		return ask()

@@ -23,8 +23,9 @@ type authorizerCall struct {
 	identity []string
 }
 
-// obtainAnswer returns a cached answer, or calls the function. Concurrent requests of one caller share that call, but each of them
-// meets the function's outages alone. A request that shared another's fault would fail without being a hit.
+// obtainAnswer returns a cached result, or calls the function. Concurrent requests of one caller share that call, but the
+// function's outages apply to each request separately. Otherwise one injected error would fail several requests, and count as
+// only one hit.
 func (c *authorizerCall) obtainAnswer(freshness authorizer.Freshness) (*authorizer.Answer, error) {
 	plan := c.q.method.Authorizer
 	answers := c.edge.authorizers
@@ -36,7 +37,8 @@ func (c *authorizerCall) obtainAnswer(freshness authorizer.Freshness) (*authoriz
 	if hasNoResult || !plan.IsCached() {
 		return c.ask(c.r.Context(), authorizer.Timeout, effect)
 	}
-	// A slow call outlives its client, so that a later retry finds the answer. A hit always suffers its whole delay.
+	// The call continues if its client disconnects, so that a later retry finds the result in the cache. The delay is therefore
+	// never cut short.
 	time.Sleep(effect.Delay)
 	answer, err := answers.Of(plan, c.identity, freshness, func() (*authorizer.Answer, error) {
 		return c.ask(context.WithoutCancel(c.r.Context()), authorizer.Timeout-effect.Delay, outage.Effect{})
@@ -45,7 +47,7 @@ func (c *authorizerCall) obtainAnswer(freshness authorizer.Freshness) (*authoriz
 	return answer, err
 }
 
-// ask sends the request's event to the function, and parses the result. The call suffers the effect of the outages.
+// ask sends the request's event to the function, and parses the result. It applies the given effect of outages to that call.
 func (c *authorizerCall) ask(ctx context.Context, timeout time.Duration, effect outage.Effect) (*authorizer.Answer, error) {
 	q := c.q
 	plan := q.method.Authorizer

@@ -130,7 +130,7 @@ func (x *executionLog) writeAll() {
 	x.logCompletion()
 }
 
-// logDeparture logs when the client has left.
+// logDeparture logs that the client has disconnected.
 func (x *executionLog) logDeparture(when string) {
 	if held := x.q.out.held; held != nil && held.wasAbandoned {
 		when = fmt.Sprintf("while the fault %q delayed the response", held.fault)

@@ -25,7 +25,8 @@ func (q *request) writeGatewayResponse(own *mapping.GatewayResponse, r *http.Req
 	header := q.out.Header()
 	reply := own.Reply(&in, usual.status, header)
 	if usual == &q.injected {
-		// A test must get the status that its fault names.
+		// Keep the injected status, even if the gateway response has a status of its own, because a test expects the status in
+		// its fault.
 		reply.Status = usual.status
 	}
 	if !mapping.HasBody(reply.Status) {

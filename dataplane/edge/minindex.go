@@ -109,7 +109,7 @@ func waitAndCheckMinVersion(e *Edge, q *request, r *http.Request) verdict {
 		return v
 	}
 	v := e.awaitVersion(r.Context(), q)
-	// A simulated client has no server that could recover from the panic.
+	// Do not panic in a simulation, where no HTTP server would recover from the panic.
 	if r.Context().Err() != nil && e.cfg.Sched == nil {
 		panic(http.ErrAbortHandler)
 	}

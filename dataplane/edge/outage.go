@@ -48,7 +48,8 @@ func apiOutages(q *request, t *compile.Table) outage.List {
 	}
 	outages := t.Outages().OfRequest(q.api.ID, q.stageName, q.pathAfterStage, q.httpRequest)
 	if isPreflight(q.httpRequest) {
-		// A page can read a status only after a successful preflight, and does not know of that request.
+		// Exempt preflights from injected statuses and from first N. A browser shows a status to the page only after a
+		// successful preflight, and the page never sees the preflight itself.
 		return outages.WithoutFirst().Where(func(o *outagev1.Outage) bool { return o.GetStatus() == 0 })
 	}
 	return outages
@@ -59,7 +60,8 @@ func isPreflight(r *http.Request) bool {
 	return r.Method == http.MethodOptions && r.Header.Get("Access-Control-Request-Method") != ""
 }
 
-// injectedResponseTypes maps a status to the type of the gateway's own error with that status, unless that is a default type.
+// injectedResponseTypes maps an injected status to the type of gateway response that shapes it. Any other status uses
+// DEFAULT_4XX or DEFAULT_5XX.
 var injectedResponseTypes = map[int]string{
 	http.StatusUnauthorized:         refusals[unauthorized].kind,
 	http.StatusForbidden:            accessDenied.kind,
@@ -146,7 +148,8 @@ func (e *Edge) sufferOutages(q *request, r *http.Request, find outageFinder) ver
 // suffer applies the effect of the outages that find has returned.
 func (e *Edge) suffer(q *request, r *http.Request, effect outage.Effect, find outageFinder) verdict {
 	if effect.Dropped && q.api != nil {
-		// The request is lost. Behind a large body that nobody reads, the client's departure would never arrive.
+		// Discard the body of the dropped request. Otherwise the edge would never notice that the client has disconnected after
+		// a large body.
 		_ = q.body.Discard()
 	}
 	if effect.Dropped {

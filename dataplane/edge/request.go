@@ -75,7 +75,8 @@ type request struct {
 	authorizerLatency time.Duration
 	// calledAuthorizer is true if the authorizer's function ran for this request.
 	calledAuthorizer bool
-	// leftAuthorizer is true if the client has left before the authorizer's answer, whichever request has asked for that answer.
+	// leftAuthorizer is true if the client has disconnected while it waited for the authorizer, including for a call that
+	// another request has started.
 	leftAuthorizer bool
 	// authorizerFailedCheck is true if a cached result allowed the request, but a check called the authorizer, which did not.
 	authorizerFailedCheck bool
@@ -96,7 +97,7 @@ type request struct {
 	turns  fairshare.Ticket
 	// files is the claim to the sockets with which the request calls its authorizer and its backend.
 	files fairshare.Claim
-	// functionLimit is set if calls have waited at the server of the function or of the authorizer.
+	// functionLimit is set if calls had to wait for a process of the function or of the authorizer.
 	functionLimit requestclass.FunctionLimit
 
 	// The remaining fields are for the backend call and the response.

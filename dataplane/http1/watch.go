@@ -66,7 +66,7 @@ func (c *conn) watch(turn uint64) {
 		return
 	}
 	if !c.body.read() {
-		// Only the handler may read the body, and it may never want to, so each check asks the socket instead.
+		// Check the socket directly, because only the handler may read the body, and the handler may never do so.
 		if netx.HasPeerLeft(c.tls) {
 			c.cancel()
 		}
@@ -84,8 +84,9 @@ func (c *conn) watch(turn uint64) {
 	}()
 }
 
-// WatchUnreadBody does for a request of net/http what Server does for its own requests. net/http notices that an HTTP/1 client
-// has left only after the handler has read the body. The handler must serve the returned request, and then call stop.
+// WatchUnreadBody returns a request whose context ends when the client disconnects, even if the body is unread. By itself,
+// net/http notices the disconnection of an HTTP/1 client only after the handler has read the body. The handler must serve the
+// returned request, and then call stop.
 func WatchUnreadBody(r *http.Request, conn net.Conn) (watched *http.Request, stop func()) {
 	if r.ProtoMajor != 1 || r.ContentLength == 0 {
 		return r, func() {}

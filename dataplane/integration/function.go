@@ -31,12 +31,12 @@ type Function struct {
 	Time      time.Time
 	// Trace records the call for the logs. It may be nil.
 	Trace *Trace
-	// ReachedLimit, if set, receives the limit for which calls have waited at the function's server.
+	// If ReachedLimit is not nil, it receives the name of the limit that has made calls wait for a process of the function.
 	ReachedLimit *requestclass.FunctionLimit
 	// Outages lists the outages that are in force. Tally, which may be nil, counts their hits.
 	Outages outage.List
 	Tally   *outage.Tally
-	// Drawn is the effect of the outages if the caller has drawn it, and has left Outages empty.
+	// Drawn is an effect of outages that the caller has already decided on. Outages must then be empty.
 	Drawn outage.Effect
 	// isProxy is set if the function's result describes an HTTP response.
 	isProxy bool
@@ -85,7 +85,7 @@ func (p *Pool) callFunction(ctx context.Context, c *Call, call lambda.Call) (*ht
 	// With any other status, the server may have refused to run the function.
 	c.Sent = res.StatusCode == http.StatusOK
 	if left := c.Request.Context().Err(); left != nil {
-		// The call of a container outlives its client.
+		// A call to a container continues even if its client disconnects.
 		_ = res.Body.Close()
 		return nil, Aborted, left
 	}

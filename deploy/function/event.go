@@ -26,10 +26,12 @@ type event struct {
 	initDuration time.Duration
 	// workBefore is the work that the process had done when it got the event, or nil.
 	workBefore *Work
-	// place is the event's position in the queue, and waited the result of leaving it. Host.mu guards both.
-	place  fairshare.Place
-	waited time.Duration
-	// isWithinLimit is true if the event waits only for a process to start. Host.mu guards it.
+	// position is the event's position in the queue, and waited is the time that Line.Next has returned for the event. Host.mu
+	// guards both.
+	position fairshare.Position
+	waited   time.Duration
+	// isWithinLimit is true if the function is below its limit, so that the event waits only for a process to start. Host.mu
+	// guards it.
 	isWithinLimit bool
 	// onResult is called when the event has its result.
 	onResult func()

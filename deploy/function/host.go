@@ -48,7 +48,7 @@ type Config struct {
 	// Concurrency limits the number of processes, and so of concurrent events; further events wait. Zero
 	// means DefaultConcurrency.
 	Concurrency int
-	// ConcurrencySetting names the flag that sets Concurrency. The default is that of a cluster.
+	// ConcurrencySetting names the flag that sets Concurrency, for messages. The default is --function-concurrency.
 	ConcurrencySetting requestclass.FunctionLimit
 	// Output gets what the processes print. Each write is one log event, which ends with a line break.
 	// Output must be safe for concurrent use.
@@ -121,9 +121,9 @@ type Host struct {
 	// Such events thereby keep their order when the newest waiters go first.
 	queue fairshare.Line[*event]
 	async []*event
-	// reserved replaces Config.Concurrency, unless it is 0.
+	// reserved is the function's reserved concurrency. Unless it is 0, it replaces Config.Concurrency.
 	reserved int
-	// lacksFiles is true if the last attempt to start a further process has found no room for its files.
+	// lacksFiles is true if the last attempt to start another process has failed because too few file descriptors were left.
 	lacksFiles bool
 	// notedLimit is the time of the last log line about the limit on the processes.
 	notedLimit time.Time
@@ -158,8 +158,9 @@ func New(cfg Config) *Host {
 	return &Host{cfg: cfg, running: map[*process]struct{}{}, alive: map[*process]struct{}{}}
 }
 
-// Invoke passes an event to a process and returns the result. As on AWS, the event is handled even if ctx ends, also
-// during a cold start. Only an event that waits beyond the function's limit, or for a lost zone, ends with ctx.
+// Invoke passes an event to a process and returns the result. As on AWS, the event is handled even if ctx ends, including
+// during a cold start. An event is canceled with ctx only while it waits because the function is at its limit, or because its
+// zones are down.
 func (h *Host) Invoke(ctx context.Context, c Call) (Result, error) {
 	e := newEvent(c)
 	if err := h.enqueue(e); err != nil {
@@ -179,7 +180,7 @@ func (h *Host) Invoke(ctx context.Context, c Call) (Result, error) {
 		defer h.mu.Unlock()
 		switch _, hasSubnet := h.chooseSubnet(); {
 		case e.isWithinLimit && hasSubnet:
-		case h.queue.Leave(e.place):
+		case h.queue.Leave(e.position):
 			e.deliverResult(Result{})
 		default:
 			h.queue.NoteFailure(e.waited)
@@ -225,7 +226,7 @@ func (h *Host) enqueue(e *event) error {
 		h.async = append(h.async, e)
 		h.queue.Join(nil)
 	} else {
-		e.place = h.queue.Join(e)
+		e.position = h.queue.Join(e)
 	}
 	h.startNeededProcesses()
 	limit, _ := h.limit()
@@ -259,7 +260,7 @@ func (h *Host) awaitEvent(gone <-chan struct{}, p *process) *event {
 		h.mu.Unlock()
 		return e
 	}
-	// Any overload is over, so the next load starts in the order of arrival.
+	// An idle process means that any overload is over, so reset the queue to FIFO order.
 	h.queue = fairshare.Line[*event]{}
 	h.idle = append(h.idle, p)
 	h.mu.Unlock()
@@ -326,7 +327,8 @@ func (h *Host) Restart() {
 	h.Start()
 }
 
-// startProcess starts a process, unless all subnets are lost or the open files are scarce. h.mu is held.
+// startProcess starts a process, unless all of the function's subnets are down, or too few file descriptors are left. h.mu is
+// held.
 func (h *Host) startProcess() (hasStarted bool) {
 	subnet, found := h.chooseSubnet()
 	if !found {

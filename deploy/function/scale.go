@@ -20,9 +20,9 @@ import (
 const (
 	// DefaultConcurrency is the default limit on a function's processes.
 	DefaultConcurrency = 100
-	// assuredProcesses is how many processes a function can start at once, and without regard to the open files.
+	// assuredProcesses is how many processes every function may start immediately, however few file descriptors are left.
 	assuredProcesses = 10
-	// maxStarting is how many processes may be initializing when a further process starts.
+	// maxStarting limits how many processes may be initializing at once, after the first assuredProcesses.
 	maxStarting = 4
 	// filesPerProcess counts the listener and the connection of the Runtime API, the pipe of the output, and the descriptors that
 	// watch the process and intercept its connections.
@@ -31,10 +31,11 @@ const (
 	noteInterval = time.Minute
 )
 
-// furtherProcesses counts the processes of all functions beyond their assured ones. They may hold a quarter of the open files.
+// furtherProcesses counts the processes beyond each function's first assuredProcesses. Together they may use a quarter of the
+// file descriptors.
 var furtherProcesses = &fairshare.Limit{Size: fairshare.Files.Size / 4 / filesPerProcess}
 
-// wait describes a time at which calls waited for a limit.
+// wait records when calls last had to wait, and because of which limit.
 type wait struct {
 	at    time.Time
 	limit requestclass.FunctionLimit
@@ -74,7 +75,8 @@ func (h *Host) startNeededProcesses() {
 	}
 }
 
-// claimFiles counts the files of a new process. ok is false if they are scarce, and the process is not an assured one. h.mu is held.
+// claimFiles reserves the file descriptors of a new process. ok is false if too few are left, and the function already has
+// assuredProcesses. h.mu is held.
 func (h *Host) claimFiles() (release func(), ok bool) {
 	const holder = "the processes of functions"
 	process := furtherProcesses.Claim(holder)

@@ -26,7 +26,7 @@ func (h *Host) invokeWithStream(w http.ResponseWriter, r *http.Request, call Cal
 		_ = input.Close()
 	}()
 	w.Header().Set("X-Amz-Executed-Version", h.cfg.Version)
-	// The headers precede this call's own wait, so they describe the calls just before it.
+	// The headers are sent before this call has waited, so they report the waits of the last second instead.
 	reportWaits(w, time.Now().Add(-time.Second))
 	stream := lambda.NewStreamWriter(w)
 	if _, err := io.Copy(stream, output); err != nil {

@@ -123,7 +123,7 @@ func (f *Faults) sendFaultsTo(ctx context.Context, name string, addresses map[st
 	f.mu.Unlock()
 	turn.Lock()
 	defer turn.Unlock()
-	// The process may have been replaced during the wait for the turn.
+	// Look the process up again, because it may have been replaced while this call waited for the lock.
 	process, running := f.cfg.Endpoint(name)
 	if !running {
 		return errors.New("it has exited")
@@ -132,7 +132,8 @@ func (f *Faults) sendFaultsTo(ctx context.Context, name string, addresses map[st
 	f.mu.Lock()
 	var sent []*lease
 	for _, l := range f.leases {
-		// A DNS server of an earlier release would refuse the whole list for a selector, whose hits only edges count.
+		// Send a fault with a selector only to edges, which count its hits. A DNS server of an earlier release cannot parse a
+		// selector, and would refuse the whole list.
 		isNeeded := l.fault.Selector.IsZero() || l.fault.IsCountedBy(process.Role)
 		if l.isActive() && concernsProcess(l.fault, name) && isNeeded {
 			want = append(want, fault.Leased{ID: l.counterID(), Fault: l.fault})

@@ -76,7 +76,8 @@ type lease struct {
 	renewed bool
 	// expiring is true while Run is trying to end the expired fault. Faults.mu guards it.
 	expiring bool
-	// endedBy is as in supervision.Held. Such a lease remains only until its holder stops renewing it. Faults.mu guards it.
+	// endedBy says what has ended the fault, as in supervision.Held, or is "". An ended lease remains only until its holder
+	// stops renewing it. Faults.mu guards it.
 	endedBy string
 	// record is the fault as the cluster has stored it. It is nil for other faults, and once the lease has begun to remove
 	// its record. Faults.mu guards it.
@@ -168,7 +169,8 @@ func (f *Faults) addFault(ctx context.Context, w supervision.Wanted) (supervisio
 	return out, nil
 }
 
-// begin applies a fault that the supervisor applies itself, and adds the lease of any fault.
+// begin creates the lease of a fault. If the supervisor itself applies the fault, as it does for a kill, begin also starts the
+// fault.
 func (f *Faults) begin(ctx context.Context, resolved fault.Fault, w supervision.Wanted) (l *lease, out supervision.Added, err error) {
 	l = &lease{fault: resolved, renewed: w.IsHolder || !w.UntilCleared && w.ForMS <= 0}
 	switch {
@@ -254,7 +256,7 @@ func (f *Faults) renewLease(id string, lasting time.Duration) (supervision.Held,
 	return f.leases[i].describe(), nil
 }
 
-// List returns the active faults. Of the leases that hold the very same record, it returns the newest.
+// List returns the active faults. If several leases hold the same record, it returns only the newest lease.
 func (f *Faults) List() []supervision.Held {
 	f.mu.Lock()
 	defer f.mu.Unlock()

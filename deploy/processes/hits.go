@@ -61,13 +61,13 @@ func (h *leaseHits) markOutdated(run memberRun) {
 	h.set(run, hitReport{byCounterID: h.reports[run].byCounterID, isOutdated: true})
 }
 
-// counterID returns the ID under which the processes get the fault now. Faults.mu is held.
+// counterID returns the ID under which the processes currently receive the fault and count its hits. Faults.mu is held.
 func (l *lease) counterID() string {
 	id := l.id
 	if l.fault.IsOutage() && l.record != nil {
 		id = fault.OutageLeaseID(l.id, l.record.GetSetAtUnixNano())
 	} else if len(l.hits.counterIDs) > 0 {
-		// The lease may be removing its record.
+		// The lease has no record while that record is being removed, so keep the last ID.
 		return l.hits.counterIDs[len(l.hits.counterIDs)-1]
 	}
 	if !slices.Contains(l.hits.counterIDs, id) {
@@ -95,7 +95,7 @@ func (f *Faults) noteSilence(name string, process FaultEndpoint) {
 	}
 }
 
-// noteExits records that the processes which have exited took their last hits with them.
+// noteExits marks the hits as incomplete if a process has exited, because its last hits were never reported.
 func (f *Faults) noteExits() {
 	f.mu.Lock()
 	runs := map[*lease][]memberRun{}

@@ -171,7 +171,7 @@ func (s *Supervisor) awaitReady(ctx context.Context, m *member) error {
 		return s.withLastLogMessage(m, err)
 	}
 	if s.faults != nil {
-		// The caller's next request must meet the faults.
+		// Send the faults now, so that they affect the caller's next request.
 		s.faults.sendTo(ctx, m.ID)
 	}
 	return nil

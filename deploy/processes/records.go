@@ -17,11 +17,11 @@ import (
 )
 
 // Outages, DNS faults and endpoint faults exist only as records in the cluster's state, with one record for each target. A
-// lease merely decides when to remove its record, and ends if anything else removes or replaces that record.
+// lease only decides when to remove its record, and ends if anything else removes or replaces that record.
 //
-// The records have no expiry, because that of a DNS fault would be measured on the simulated DNS clock, which users advance
-// while the fault is active, and that of an outage on a clock that another fault can change. The records of leases that expire
-// are marked as held instead, so that the next supervisor or a restore removes them.
+// The records have no expiry time, because neither clock is reliable: users advance the DNS clock, and a fault can change a
+// node's clock. Instead, the record of a timed lease is marked as held. If this supervisor dies, the next supervisor or a
+// restore removes such records.
 
 const (
 	// recordTimeout limits how long the cluster may take to store a record, or to remove it.
@@ -57,7 +57,7 @@ func (f *Faults) storeInCluster(ctx context.Context, l *lease, expires bool) (re
 		case response.GetReplaced() == nil:
 			earlier.markEnded(supervision.Removed)
 		case earlier.renewed && !l.fault.Replaces(earlier.fault):
-			// Only a command that holds the very same fault keeps it.
+			// A running command that holds the identical fault keeps its lease, which now refers to the new record.
 			earlier.follow(l.record)
 			replaced = ""
 		default:
@@ -159,7 +159,8 @@ func (f *Faults) removeFromCluster(l *lease) error {
 	})
 }
 
-// clearAbandoned removes the records that an earlier supervisor has left, because it was killed or the cluster had no leader.
+// clearAbandoned removes the held records of an earlier supervisor. They remain if that supervisor was killed, or was stopped
+// while the cluster had no leader.
 func (f *Faults) clearAbandoned(ctx context.Context) {
 	err := f.callAdmin(ctx, func(ctx context.Context, client adminv1.AdminClient) error {
 		_, err := client.ClearDnsFaults(ctx, &adminv1.ClearDnsFaultsRequest{Held: true})

@@ -68,8 +68,8 @@ func reconnectWithin(limit time.Duration) grpc.DialOption {
 	})
 }
 
-// clientReconnectLimit is shorter than an election, so that a client is back before a restarted node accepts writes.
-// No wait covers the clients, such as the runner of functions.
+// clientReconnectLimit is shorter than an election, so that a client has reconnected before a restarted node accepts writes.
+// That matters because `postern wait` does not wait for clients such as the runner of functions.
 const clientReconnectLimit = 100 * time.Millisecond
 
 // ToCluster returns a connection for a client of the cluster's public API. It uses

@@ -17,7 +17,7 @@ func losses(n int, lead time.Duration) lineEvent {
 	return func(l *Line[string]) {
 		l.Join("first")
 		time.Sleep(lead)
-		var places []Place
+		var places []Position
 		for range n {
 			places = append(places, l.Join("lost"))
 		}
@@ -59,7 +59,7 @@ func leaveDuringTurn(l *Line[string]) {
 }
 
 func leaveWithoutWait(l *Line[string]) {
-	if !l.Leave(Place{}) {
+	if !l.Leave(Position{}) {
 		l.NoteFailure(0)
 	}
 }
@@ -80,7 +80,7 @@ func TestWhoIsPassedOver(t *testing.T) {
 		"a success between failures": {history{losses(15, 0), successes(1), losses(15, 0)}, usualPatience, "old"},
 		"too few successes":          {history{overload, successes(99), losses(20, 0), successes(20)}, usualPatience, "new"},
 		"enough successes":           {history{overload, successes(99), losses(20, 0), successes(21)}, usualPatience, "old"},
-		"excused failures":           {history{overload, recovery(30), losses(45, 0)}, usualPatience, "old"},
+		"ignoredFailures failures":   {history{overload, recovery(30), losses(45, 0)}, usualPatience, "old"},
 		"the next overload":          {history{overload, recovery(5000), losses(116, 0)}, usualPatience, "new"},
 		"half of the time left":      {history{overload}, usualPatience/2 - 1, "old"},
 		"just below the bound":       {history{overload}, 11*time.Second - 1, "new"},

@@ -50,7 +50,7 @@ func (l *lane) line(isAdmitted bool) *Line[waiter] {
 	return &l.fresh
 }
 
-// waiter receives the result of Line.Next when its turn starts.
+// waiter is a channel that receives the time from Line.Next when its request gets a slot.
 type waiter chan time.Duration
 
 var unusedLanes = sync.Pool{New: func() any { return new(lane) }}
@@ -88,7 +88,7 @@ type Ticket struct {
 
 // wait describes the time that a request has spent in a line.
 type wait struct {
-	// took is the result of Line.Next.
+	// took is the time in the queue, as Line.Next has returned it.
 	took       time.Duration
 	key        laneKey
 	isAdmitted bool
@@ -174,7 +174,7 @@ func (t Turn) End() {
 	t.queue.leave(t.key)
 }
 
-// enter waits for a place in a lane. It returns nil if a place was free.
+// enter waits for a slot in a lane. It returns nil if a slot was free at once.
 func (q *Queue) enter(ctx context.Context, key laneKey, isAdmitted bool) (*wait, error) {
 	q.mu.Lock()
 	l := q.lanes[key]

@@ -2,8 +2,8 @@ package fault
 
 import "strings"
 
-// RepeatsBackendFault reports whether both faults are the very same backend fault. The later one begins without hits, and
-// replaces the earlier one unless a command holds that. Different faults of one backend act together.
+// RepeatsBackendFault reports whether two faults are identical backend faults. The later fault starts with no hits, and
+// replaces the earlier fault unless a running command holds that one. Different faults of one backend act together.
 func (f Fault) RepeatsBackendFault(earlier Fault) bool {
 	return f.Kind == Backend && f.String() == earlier.String()
 }
@@ -57,7 +57,7 @@ func (s *Set) BackendStatus(address string) int {
 	for _, c := range now.counters {
 		isTarget := c.Fault.Address == address || c.Fault.Address == strings.Replace(address, "localhost:", "127.0.0.1:", 1)
 		if c.Fault.Effect == Respond && isTarget && c.Selects(c.rule) {
-			// Each command that holds this fault has a counter of its own.
+			// Count the hit for every identical fault, because each command that holds the fault has its own counter.
 			now.counters.hitIf(c.Fault.RepeatsBackendFault)
 			return c.Fault.Status
 		}

@@ -19,21 +19,24 @@ type counter struct {
 	outage.Count
 	// rule is the result of Fault.Rule.
 	rule *outagev1.Outage
-	// tallied is the Count in which the process's Tally counts the hits of an outage, once that Count is known.
+	// tallied is the outage's Count in this process's Tally. It is nil until the Tally knows the outage.
 	tallied *outage.Count
 }
 
-// OutageLeaseID returns the ID under which a supervisor asks a Set for the hits of the outage that began at a time.
+// OutageLeaseID combines a lease's ID with the start time of its outage. A supervisor uses this ID to ask a Set for the hits of
+// exactly that outage.
 func OutageLeaseID(id string, beganAt int64) string { return fmt.Sprint(id, "@", beganAt) }
 
-// beganAt reverses OutageLeaseID. It returns 0 for the IDs of release 1.6.0, whose supervisor outlasts an upgrade.
+// beganAt returns the start time in an ID from OutageLeaseID. It returns 0 for the IDs from a supervisor of release 1.6.0,
+// which keeps running during an upgrade.
 func (l Leased) beganAt() int64 {
 	_, digits, _ := strings.Cut(l.ID, "@")
 	beganAt, _ := strconv.ParseInt(digits, 10, 64)
 	return beganAt
 }
 
-// ReadOutagesFrom names the Tally that counts the hits of outages, which a Set only reports. The receiver may be nil.
+// ReadOutagesFrom makes the Set report the hits of outages from a Tally. A Set does not count those hits itself. The receiver
+// may be nil.
 func (s *Set) ReadOutagesFrom(tally *outage.Tally) {
 	if s == nil {
 		return
@@ -82,7 +85,7 @@ func (s *Set) countersOf(faults []Leased) counters {
 	return active
 }
 
-// ChecksID returns the key under which Set.Hits reports outage.Count.Checks for the fault with an ID.
+// ChecksID returns the key under which Set.Hits reports how many health checks a fault has affected.
 func ChecksID(id string) string { return id + "/checks" }
 
 // Hits returns how many operations each fault has affected in this process, by the fault's ID. It includes

@@ -27,7 +27,7 @@ type localFault struct {
 	Leased
 	// ends is zero if the fault lasts until it is cleared.
 	ends time.Time
-	// isHeld is true if a running command will end the fault, which therefore outlasts its repetitions.
+	// isHeld is true if a running command will clear the fault. Adding an identical fault then does not replace it.
 	isHeld bool
 }
 

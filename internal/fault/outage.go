@@ -55,8 +55,9 @@ func checkOutageTarget(kind Kind, word string) error {
 	return nil
 }
 
-// OutageID returns the ID under which the cluster stores an outage. A resource has only one outage for each selector,
-// whereas calls can be both slow and throttled.
+// OutageID returns the ID under which the cluster stores an outage. A fault with the same ID replaces the earlier fault. The ID
+// contains the target and the selector. For the kind Calls, it also contains the effect, so that calls can be both slow and
+// throttled.
 func (f Fault) OutageID() string {
 	id := string(f.Kind) + "/" + f.On.String()
 	switch {

@@ -100,7 +100,8 @@ func (f Fault) SharesRecordWith(other Fault) bool {
 	})
 }
 
-// Replaces reports whether adding the fault ends an earlier one. The very same fault only begins afresh.
+// Replaces reports whether adding the fault ends a different, earlier fault. It is false for an identical fault, which only
+// restarts.
 func (f Fault) Replaces(earlier Fault) bool {
 	return f.SharesRecordWith(earlier) && !proto.Equal(Record(f), Record(earlier))
 }

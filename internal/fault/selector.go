@@ -28,7 +28,7 @@ const (
 	headerKeyword = "header"
 	// selectorSyntax is part of the errors for a misplaced word.
 	selectorSyntax = "the order is api NAME [METHOD] [/PATH] [header NAME=VALUE] EFFECT"
-	// maxSelectorWord limits the bytes of a path or a header, which every snapshot contains.
+	// maxSelectorWord limits the length of a path or a header in bytes, because every snapshot contains the selector.
 	maxSelectorWord = 1024
 )
 
@@ -65,7 +65,7 @@ func (p *parser) requestSelector() (s Selector, err error) {
 		return s, err
 	}
 	s.HeaderName, s.HeaderValue, _ = strings.Cut(header, "=")
-	// HTTP removes the spaces around a value, so no request would match them.
+	// Refuse spaces around the value. HTTP strips such spaces, so no request could match.
 	if !httpguts.ValidHeaderFieldName(s.HeaderName) || s.HeaderValue == "" || s.HeaderValue != strings.TrimSpace(s.HeaderValue) {
 		return s, fmt.Errorf("header %q: must be NAME=VALUE, such as X-Test=checkout, with no spaces around the value", header)
 	}

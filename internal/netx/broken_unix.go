@@ -13,8 +13,8 @@ import (
 // blocks nor consumes the error. It returns false if the system cannot tell.
 func IsBroken(conn net.Conn) bool { return pollNow(conn, 0)&unix.POLLERR != 0 }
 
-// HasPeerLeft is like IsBroken, but also reports that the peer has closed its side, even behind data that nobody has read.
-// It cannot see a close that waits behind more data than the socket's buffer holds.
+// HasPeerLeft is like IsBroken, but also returns true if the peer has closed its side of the connection, even while received
+// data is unread. It cannot see the close if the socket's buffer is full, because the peer's FIN has not arrived yet.
 func HasPeerLeft(conn net.Conn) bool {
 	return pollNow(conn, pollPeerClosed)&(pollPeerClosed|unix.POLLHUP|unix.POLLERR) != 0
 }

@@ -187,8 +187,8 @@ func (l List) Draw(tally *Tally) Effect {
 	return effect
 }
 
-// DrawFor is like Draw, for a request that may come from one of Postern's own clients. Those clients leave the first N
-// requests to the user's client.
+// DrawFor is like Draw, but exempts the requests of Postern's built-in load from outages with first N. Those N requests are
+// meant for the user's client.
 func (l List) DrawFor(r *http.Request, tally *Tally) Effect {
 	if strings.HasPrefix(r.UserAgent(), requestfeed.LoadAgent) {
 		l = l.WithoutFirst()

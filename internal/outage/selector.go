@@ -58,7 +58,8 @@ func selectsRequest(s *outagev1.Selector, path string, r *http.Request) bool {
 	return selectsMethod(s, r.Method) && selectsHeader(s, r) && matchPath(s.GetPath(), path, false)
 }
 
-// SelectsFromRoute reports whether a selector matches any request that the route with a method and a resource path serves.
+// SelectsFromRoute reports whether a route, which consists of a method and a resource path, serves any request that a selector
+// matches.
 func SelectsFromRoute(s *outagev1.Selector, method, path string) bool {
 	return (method == AnyMethod || selectsMethod(s, method)) && matchPath(s.GetPath(), path, true)
 }
@@ -72,13 +73,14 @@ func selectsHeader(s *outagev1.Selector, r *http.Request) bool {
 	case s.GetHeaderName() == "":
 		return true
 	case strings.EqualFold(s.GetHeaderName(), "Host"):
-		// A server moves this header out of r.Header.
+		// net/http stores this header in r.Host instead of r.Header.
 		return r.Host == s.GetHeaderValue()
 	}
 	return slices.Contains(r.Header.Values(s.GetHeaderName()), s.GetHeaderValue())
 }
 
-// matchPath reports whether a pattern matches a path. If isRoute is true, a parameter in the path stands for any text.
+// matchPath reports whether a pattern matches a path. If isRoute is true, path is a resource path such as /pets/{id}, whose
+// parameters match any text.
 func matchPath(pattern, path string, isRoute bool) bool {
 	if pattern == "" {
 		return true

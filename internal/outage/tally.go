@@ -69,7 +69,8 @@ func createFile(path string) error {
 	return file.Close()
 }
 
-// appendByte returns the position after the new byte. Appending is atomic, so no two callers get the same position.
+// appendByte appends a byte to a file, and returns the file's size after that write. Appending is atomic, so no two callers get
+// the same size.
 func appendByte(path string) (int64, error) {
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
@@ -88,16 +89,22 @@ func (c *Count) Hit() { c.hits.Add(1) }
 // Hits returns the number of hits in this process.
 func (c *Count) Hits() int64 { return c.hits.Load() }
 
-// Checks returns the number of health checks and similar requests that the fault has affected. They are no hits.
+// Checks returns the number of health checks and similar requests that the fault has affected. They do not count as hits.
 func (c *Count) Checks() int64 { return c.checks.Load() }
 
-// Tally holds the Count of each outage that is in force in one edge or node. It is safe for concurrent use. A nil
-// Tally counts nothing, and selects no request for an outage with first N.
+// Tally holds a Count for each active outage in one edge or node. It is safe for concurrent use.
+//
+// A test needs to know whether a fault has affected its own requests. A Count therefore has two numbers: hits for the user's
+// requests, and checks for health checks and other requests that Postern itself sends. For example, under `api shop status
+// 503`, two calls and one Route 53 health check give 2 hits and 1 check. The supervisor or a node adds up the hits of all
+// tallies.
+//
+// A Count also numbers the requests for an outage with first N. A nil Tally counts nothing, and applies no outage with first N.
 type Tally struct {
 	dir     string
 	inForce func() List
 	started time.Time
-	// checksOf is set in a Tally that only counts the checks of another Tally.
+	// checksOf is set only in a Tally from ForChecks, and points to the Tally in which that one counts its checks.
 	checksOf *Tally
 
 	mu     sync.Mutex
@@ -114,9 +121,11 @@ type endedCount struct {
 // maxEnded is the number of ended outages whose hits a Tally reports.
 const maxEnded = 256
 
-// NewTally returns a Tally of the outages that inForce returns, which must be at least as recent as those of any request.
-// The tallies of one data directory number the first requests to a resource together, which needs neither a leader nor a
-// network. If dataDir is "", the Tally counts alone.
+// NewTally returns a Tally for the outages that inForce returns. That list must be at least as recent as the list of any
+// request.
+//
+// For first N, all tallies with the same dataDir number the requests together in a shared file, so they need neither a leader
+// nor a network. If dataDir is "", the Tally numbers only its own requests.
 func NewTally(dataDir string, inForce func() List) *Tally {
 	t := &Tally{inForce: inForce, started: time.Now(), counts: map[string]*Count{}}
 	if dataDir != "" {
@@ -125,8 +134,8 @@ func NewTally(dataDir string, inForce func() List) *Tally {
 	return t
 }
 
-// For returns the Tally with which to draw for a request and its calls. A request such as a health check is no hit, and is never
-// among the first N.
+// For returns the Tally in which to count a request, and the calls that the request causes. A request such as a health check is
+// counted as a check instead of a hit, and is never among the first N.
 func (t *Tally) For(r *http.Request) *Tally {
 	if requestfeed.IsUncounted(r) {
 		return t.ForChecks()
@@ -134,7 +143,7 @@ func (t *Tally) For(r *http.Request) *Tally {
 	return t
 }
 
-// ForChecks returns the Tally with which to draw for a health check.
+// ForChecks returns a Tally that counts each affected request as a check instead of a hit.
 func (t *Tally) ForChecks() *Tally {
 	if t == nil {
 		return nil
@@ -173,7 +182,7 @@ func (t *Tally) update() {
 		}
 		t.ended = append(t.ended, endedCount{key, c})
 		if c.file != "" {
-			// The other processes try to remove the file too.
+			// Ignore an error, because another process may have removed the file first.
 			_ = os.Remove(c.file)
 		}
 	}
@@ -193,7 +202,8 @@ func (t *Tally) newCount(o *outagev1.Outage) *Count {
 	return &Count{}
 }
 
-// countOf returns the Count of an outage. If the outage has ended since a request began, its first requests are over.
+// countOf returns the Count of an outage. If the outage has ended since the request began, it returns a Count whose first N are
+// used up.
 func (t *Tally) countOf(o *outagev1.Outage) *Count {
 	key := Key(o)
 	t.mu.Lock()

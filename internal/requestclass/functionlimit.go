@@ -12,8 +12,9 @@ const (
 	LimitOfFiles   FunctionLimit = "files"
 )
 
-// FunctionLimitHeader contains a FunctionLimit in a response of the Invoke API, if calls have waited while that call lasted. The
-// calls may be those of another function, which the called function may depend on.
+// FunctionLimitHeader is set in a response of the Invoke API if any calls had to wait for a process during that invocation. Its
+// value is a FunctionLimit. The waiting calls may belong to another function, because the invoked function may depend on that
+// one.
 const FunctionLimitHeader = "X-Postern-Function-Limit"
 
 var functionSettings = map[FunctionLimit]string{
@@ -31,7 +32,7 @@ func ParseFunctionLimit(name string) FunctionLimit {
 	return FunctionLimit(name)
 }
 
-// Setting says what a user must raise.
+// Setting returns a phrase that names the setting that a user must raise.
 func (l FunctionLimit) Setting() string { return functionSettings[l] }
 
 // Warning returns the sentences about the limit for the summary of a run, or "" if no call has waited.

@@ -30,7 +30,7 @@ type Reserves struct {
 	Burst bool `json:"burst,omitempty"`
 	// QuotaLeft is the number of requests that the client's quota still allows. It is nil without a quota.
 	QuotaLeft *int64 `json:"quota_left,omitempty"`
-	// FunctionLimit is set if the processes of a function have run out.
+	// FunctionLimit is set if calls had to wait for a process of a function.
 	FunctionLimit FunctionLimit `json:"function_limit,omitempty"`
 }
 

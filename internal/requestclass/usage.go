@@ -32,14 +32,14 @@ type Usage struct {
 	// RateLimit and QuotaLeft are the lowest values of these requests.
 	RateLimit float64
 	QuotaLeft int64
-	// FunctionLimit is the first limit for which calls have waited. Unlike the other fields, it includes failed requests.
+	// FunctionLimit is the first limit that has made calls wait. Unlike the other fields, it also covers failed requests.
 	FunctionLimit FunctionLimit
 }
 
 // Add counts a request.
 func (u *Usage) Add(r Reserves) { u.Merge(r.Times(1)) }
 
-// AddFailure notes what a failed request says about the reserves.
+// AddFailure records a failed request. Only its FunctionLimit counts.
 func (u *Usage) AddFailure(r Reserves) { u.Merge(Usage{FunctionLimit: r.FunctionLimit}) }
 
 // Times returns the usage of n requests that have relied on the same reserves.

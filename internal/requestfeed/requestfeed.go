@@ -29,16 +29,16 @@ const LoadAgent = "postern-chaos/"
 // calls check the guarantees.
 const MeasuredHeader = "X-Postern-Measured"
 
-// UncountedHeader marks the load's requests in a run with the user's program. They meet the faults, but are no hits, because
-// only that program's hits are evidence about it.
+// UncountedHeader marks the built-in load's requests while the user's program runs. Faults affect these requests, but do not
+// count them as hits, so that the hits prove that the program was affected.
 const UncountedHeader = "X-Postern-Uncounted"
 
-// IsUncounted reports whether a request is no hit of the faults that it meets.
+// IsUncounted reports whether a request is excluded from the hits of the faults that affect it.
 func IsUncounted(r *http.Request) bool {
 	return IsHealthCheck(r.UserAgent()) || strings.HasPrefix(r.UserAgent(), LoadAgent) && r.Header.Get(UncountedHeader) != ""
 }
 
-// LoadTag is the key of a tag on the load's APIs, whose names must not hide those of the user's APIs.
+// LoadTag is the key of a tag that marks the built-in load's APIs. A lookup by name prefers the user's APIs to those.
 const LoadTag = "postern:load"
 
 // IsHealthCheck reports whether a User-Agent is that of a load balancer's or Route 53's health checks.

@@ -21,14 +21,14 @@ type Held struct {
 	Renewed bool
 	// Hits is the number of operations that the fault has affected.
 	Hits int64
-	// Checks is as in outage.Count.
+	// Checks is the number of health checks that the fault has affected. They do not count as hits.
 	Checks int64
 	// HitsIncomplete is true if a process that applies the fault has exited since the fault began, or does not respond.
 	HitsIncomplete bool
 	// IsUncounted is true if nothing has counted the hits.
 	IsUncounted bool
-	// EndedBy is set if the fault has ended before its holder ended it, and continues the phrase "It was". Only that holder
-	// sees such a fault.
+	// EndedBy is set if something other than the fault's holder has ended the fault. It completes the sentence "It was …". Only
+	// the holder sees such a fault.
 	EndedBy string
 }
 
@@ -97,7 +97,7 @@ type Wanted struct {
 // Unwanted is a request to end faults. Without IDs, it ends all faults.
 type Unwanted struct {
 	IDs []string `json:"ids,omitempty"`
-	// IsHolder is true if the caller has been renewing the faults. Others that hold the very same faults then keep them.
+	// IsHolder is true if the caller has been renewing the faults. Other commands that hold identical faults then keep theirs.
 	IsHolder bool `json:"holder,omitempty"`
 	// IsReset is true if the cluster has been reset. Unknown IDs are then ignored.
 	IsReset bool `json:"reset,omitempty"`
@@ -153,12 +153,14 @@ func (c Client) RenewFault(ctx context.Context, id string, lease time.Duration) 
 	return call[Held](ctx, c, http.MethodPut, "/faults/"+id, Wanted{ForMS: lease.Milliseconds()})
 }
 
-// EndFaultsOnRequests ends the faults that a reset of the cluster ends. The reset must have deleted their records already.
+// EndFaultsOnRequests ends the supervisor's leases for the faults on requests, after a reset of the cluster has deleted their
+// records.
 func (c Client) EndFaultsOnRequests(ctx context.Context) error {
 	if c.tryToEndFaultsOnRequests(ctx) == nil {
 		return nil
 	}
-	// A supervisor of release 1.6.0 outlasts an upgrade. Its first attempt can fail to restore a replaced fault of a deleted API.
+	// Try again for a supervisor of release 1.6.0, which keeps running during an upgrade. Its first attempt can fail while it
+	// restores a replaced fault of an API that the reset has deleted.
 	return c.tryToEndFaultsOnRequests(ctx)
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"os"
 	"os/exec"
@@ -125,9 +126,9 @@ func (m busyMethod) measure(b *testing.B, clients int) {
 		})
 		capacity += rate
 		// At this load, the wait in the queue reaches the timeout only after five timeouts.
-		mild += m.successRate(7*clientTimeout, steadyLoad(1.2 * rate))
-		twice += m.successRate(2*clientTimeout, steadyLoad(2 * rate))
-		fiveTimes += m.successRate(2*clientTimeout, steadyLoad(5 * rate))
+		mild += m.successRate(7*clientTimeout, randomLoad(1.2*rate))
+		twice += m.successRate(2*clientTimeout, steadyLoad(2*rate))
+		fiveTimes += m.successRate(2*clientTimeout, steadyLoad(5*rate))
 	}
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(capacity/float64(b.N), "capacity-req/s")
@@ -140,9 +141,18 @@ func (m busyMethod) measure(b *testing.B, clients int) {
 type offeredLoad func(ctx context.Context, send func())
 
 func steadyLoad(rate float64) offeredLoad {
+	return loadWithGaps(func() float64 { return 1 / rate })
+}
+
+// randomLoad sends requests at independent times. Some then still succeed between the failures, so a queue stays FIFO.
+func randomLoad(rate float64) offeredLoad {
+	return loadWithGaps(func() float64 { return rand.ExpFloat64() / rate })
+}
+
+func loadWithGaps(seconds func() float64) offeredLoad {
 	return func(ctx context.Context, send func()) {
 		var group sync.WaitGroup
-		for due := time.Now(); ctx.Err() == nil; due = due.Add(time.Duration(float64(time.Second) / rate)) {
+		for due := time.Now(); ctx.Err() == nil; due = due.Add(time.Duration(seconds() * float64(time.Second))) {
 			time.Sleep(time.Until(due))
 			group.Go(send)
 		}

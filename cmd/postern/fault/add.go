@@ -234,7 +234,8 @@ func (c *addCmd) Run(ctx context.Context, g *cli.Globals) error {
 
 // lasting is an injected fault that can be kept active while a function runs.
 type lasting interface {
-	// during keeps the fault active while do runs, and then ends it. The result has no ID if the fault's end is unknown.
+	// during keeps the fault active while the function do runs, and then clears the fault. The result has no ID if the fault's
+	// hits are unknown.
 	during(ctx context.Context, do func(context.Context) error) (supervision.Held, error)
 }
 
@@ -276,7 +277,7 @@ func (h holder) during(ctx context.Context, do func(context.Context) error) (las
 			refused, _ := errors.AsType[*processes.ControlError](err)
 			switch {
 			case err == nil && current.EndedBy != "":
-				// The renewals go on, so that the supervisor remembers the hits.
+				// Keep renewing the lease, so that the supervisor remembers the hits until the program exits.
 				noteEnd()
 			case err == nil:
 				renewedAt = time.Now()

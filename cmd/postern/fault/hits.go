@@ -47,7 +47,8 @@ func describeHits(ended supervision.Held) string {
 	return cli.Counted(int(ended.Hits), "hit")
 }
 
-// checkHits returns an error if a program's success says too little about a fault.
+// checkHits returns an error if a fault has fewer hits than minHits, or has ended early without any hit. The program's success
+// then proves nothing.
 func checkHits(ended supervision.Held, minHits int64) error {
 	isKnown := ended.ID != "" && ended.KnownHits() != nil
 	switch {

@@ -55,7 +55,7 @@ func (r record) during(ctx context.Context, do func(context.Context) error) (las
 	defer stop()
 	last = r.readEnd(ending)
 	if last.EndedBy != "" {
-		// The ID now belongs to another fault, or to none.
+		// Do not clear the fault by its ID, which may now belong to another fault.
 		return last, err
 	}
 	ending, stop = context.WithTimeout(context.WithoutCancel(ctx), endPatience)

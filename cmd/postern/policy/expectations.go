@@ -10,13 +10,13 @@ import (
 type expectations struct {
 	g    *cli.Globals
 	file string
-	// stated counts the requests that have an expectation, and missed counts those of them that differ.
+	// stated counts the requests that have an expectation, and missed counts the requests whose decision differs from it.
 	stated, missed int
 	// denied counts the denied requests that have no expectation.
 	denied int
 }
 
-// check names a request whose decision differs from its expectation.
+// check counts a request, and prints a line if its decision differs from its expectation.
 func (e *expectations) check(line int, q *policy.Query, d policy.Decision) {
 	switch {
 	case q.Expect != "":

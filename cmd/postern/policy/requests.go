@@ -86,7 +86,7 @@ func compact(text []byte) (out []byte, firstLines []int) {
 	}
 }
 
-// loadQueries reads all requests of a file, without their expectations, so that those do not invalidate a baseline.
+// loadQueries reads all requests of a file. It drops their expectations, because a baseline contains a hash of the requests.
 func loadQueries(in *inputs, name string) ([]*policy.Query, error) {
 	text, err := in.read(name)
 	if err != nil {

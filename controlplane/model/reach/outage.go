@@ -79,8 +79,9 @@ func (i Interface) isDown(v *state.View) bool {
 	return Outages(v).AtInterface(i.VPC().GetRegion(), i.zone, i.id).Total() != nil
 }
 
-// ExamplePath returns the path of a request to a resource of a stage. It prefers a path that no selector of a fault matches,
-// so that the fault of a few requests does not look like a fault of all. isSelected is true if it has found no such path.
+// ExamplePath returns an example path for a resource of a stage, such as /pets/1 for /pets/{id}. It prefers a path that no
+// fault's selector matches, so that a diagnosis does not mistake that fault for a failure of the whole resource. isSelected is
+// true if selectors match every path that it has tried.
 func ExamplePath(v *state.View, api, stage, method, resourcePath string) (path string, isSelected bool) {
 	hasSelector := func(o *outagev1.Outage) bool { return o.GetSelector() != nil }
 	for value := 1; value <= len(Outages(v))+1; value++ {

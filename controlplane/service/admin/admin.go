@@ -436,7 +436,7 @@ func (a *server) RemovePeer(ctx context.Context, req *adminv1.RemovePeerRequest)
 	if req.GetId() == "" {
 		return nil, apierr.BadRequest("The id of the node is required")
 	}
-	// Write first, because a leader that removes itself cannot write afterwards.
+	// Record the lost hits before the removal, because a leader that removes itself cannot write afterwards.
 	a.noteRemovedNode(ctx)
 	if err := a.cfg.Membership.RemovePeer(ctx, req.GetId(), req.GetForce()); err != nil {
 		return nil, err

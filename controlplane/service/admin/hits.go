@@ -44,7 +44,8 @@ func (s *hitSurvey) add(process string, report *outagev1.Hits) {
 	s.reports = append(s.reports, report)
 }
 
-// surveyNodes asks all nodes. Every release answers the questions of the surveys, so an old process differs from a silent one.
+// surveyNodes asks all nodes for their hits. Older releases respond too, although without hits, so an old node can be told from
+// a node that is down.
 func (a *server) surveyNodes(ctx context.Context) (s hitSurvey) {
 	s.add("", a.cfg.Tally.Report())
 	for _, node := range a.listFaultsAtOtherNodes(ctx, &adminv1.ListDnsFaultsRequest{WithHits: true, Local: true}) {
@@ -84,7 +85,8 @@ func surveyOfEdges(v *state.View, asked *ask.Asked) (s hitSurvey) {
 	return s
 }
 
-// addTo adds the hits of a stored outage to its description. hasLostProcess is true if the survey lacks a removed process.
+// addTo adds the hits of a stored outage to its description f. hasLostProcess is true if a process has been removed together
+// with its hits, so that the sum is incomplete.
 func (s hitSurvey) addTo(f *adminv1.DnsFault, stored *outagev1.StoredOutage, hasLostProcess bool) {
 	hits := f.GetHits()
 	f.HitsIncomplete = f.GetHitsIncomplete() || hasLostProcess || s.isIncomplete || len(s.outdated) > 0
@@ -143,7 +145,8 @@ func (a *server) withLastHits(ctx context.Context, v *state.View, ended *adminv1
 	return f
 }
 
-// noteLostHits records in txn that a process is removed, so that no later survey takes its hits for complete.
+// noteLostHits marks each active outage in txn as having lost the hits of a removed process. Later sums of those hits are then
+// reported as incomplete.
 func noteLostHits(v *state.View, txn *statev1.Txn, role fault.Role) {
 	for r := range v.All(statev1.Type_TYPE_OUTAGE) {
 		stored := proto.CloneOf(r.GetOutage())
@@ -156,14 +159,14 @@ func noteLostHits(v *state.View, txn *statev1.Txn, role fault.Role) {
 	}
 }
 
-// noteRemovedNode is like noteLostHits, for the removal of a node, which is no transaction.
+// noteRemovedNode calls noteLostHits in a transaction of its own, because the removal of a node is not a transaction.
 func (a *server) noteRemovedNode(ctx context.Context) {
 	if len(reach.Outages(a.cfg.Cluster.StaleView())) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, outageTimeout)
 	defer cancel()
-	// A cluster that cannot write must still be able to remove a node.
+	// Ignore an error, because a cluster that cannot write must still be able to remove a node.
 	_, _ = service.Commit(ctx, a.cfg.Config, func(v *state.View) (*statev1.Txn, error) {
 		txn := &statev1.Txn{}
 		noteLostHits(v, txn, fault.Node)

@@ -59,7 +59,7 @@ func (a *server) setOutage(ctx context.Context, req *adminv1.SetDnsFaultRequest)
 		return nil, err
 	}
 	a.awaitOutages(ctx, index, describeOutage(record, a.cfg.Now()))
-	// This node then remembers an outage that ends without any hit.
+	// Register the outage now, so that this node can report 0 hits even if the outage ends before its first hit.
 	a.cfg.Tally.Update()
 	response := &adminv1.SetDnsFaultResponse{
 		Fault:            describeOutage(record, a.cfg.Now()),

@@ -16,7 +16,7 @@ import (
 // maxListedRoutes limits the routes that an error lists.
 const maxListedRoutes = 30
 
-// checkSelectsRoute returns an error if no route of an API can serve the method and the path of a selector, which may be nil.
+// checkSelectsRoute returns an error if no route of an API can serve the selector's method and path. The selector may be nil.
 func checkSelectsRoute(v *state.View, api *statev1.Key, f fault.Fault, s *outagev1.Selector) error {
 	if s.GetMethod() == "" && s.GetPath() == "" {
 		return nil

@@ -29,8 +29,8 @@ const (
 	// name servers. It applies only to changes that a new deployment cannot resubmit (see orphans), and is
 	// measured on the simulated DNS clock.
 	orphanRetry = time.Hour
-	// MaxForgotten and maxForgottenBytes limit the number and the size of the DNS changes that one write of
-	// Forget deletes or marks as no longer used.
+	// MaxForgotten and maxForgottenBytes limit how many DNS changes one write of Forget can delete or mark as unused, and their
+	// total size.
 	MaxForgotten      = 500
 	maxForgottenBytes = 512 << 10
 )

@@ -125,7 +125,8 @@ func (l *Ledger) drop(id string) {
 	delete(l.pending, id)
 }
 
-// Pending returns the number of unsettled changes in the Ledger's cache, and how many of them a deployment of an API visits.
+// Pending returns the number of unsettled changes in the Ledger's cache. visited counts the changes among them that belong to
+// an API, and which its deployment must therefore examine.
 func (l *Ledger) Pending(api state.Key) (all, visited int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -84,7 +84,8 @@ func (c *comparison) run(denyCounts bool) Result {
 		counts := denyCounts || !d.isOfDeny
 		switch w, reason := c.find(&d); {
 		case w != nil:
-			// A placeholder stands for a real value, although no request has its text.
+			// Assume that a placeholder can match, because it stands for a real value, although no request contains the
+			// placeholder's own text.
 			w.Hypothetical = w.Hypothetical && !placeholder().Match(text(c.old)) && !placeholder().Match(text(c.new))
 			*d.slot(&r) = w
 			if counts {

@@ -24,7 +24,8 @@ type Endpoint struct {
 	fixed bool
 }
 
-// containerTurns has one turn for each server. All edges of a process share it, under all versions of their settings.
+// containerTurns limits each container to one call at a time. All edges in a process share this queue, across changes of their
+// settings.
 var containerTurns = fairshare.NewQueue(1)
 
 // Origin returns the scheme, the host and the port of the server.

@@ -293,8 +293,8 @@ func basicTime(b []byte) (time.Time, bool) {
 	return t, err == nil
 }
 
-// lastFor reads X-Amz-Expires, which only S3 requires. Without it, API Gateway accepts a URL for as long as a signed header
-// (https://stackoverflow.com/a/66961500).
+// lastFor returns how long a presigned URL is valid. Only S3 requires X-Amz-Expires. Without that parameter, API Gateway
+// accepts a URL for as long as it accepts a signed header (https://stackoverflow.com/a/66961500).
 func (c *Claim) lastFor(expires []byte) error {
 	if expires == nil && string(c.Service) != "s3" {
 		c.Expires = maxSkew

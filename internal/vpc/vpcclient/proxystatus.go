@@ -38,8 +38,8 @@ func proxyStatus(err error) string {
 	return ""
 }
 
-// LookupError returns the error that package net reports for a lookup that has failed as the proxy's lookup of host has.
-// It returns nil if the proxy's response to CONNECT does not report such a failure.
+// LookupError converts the proxy's response to CONNECT into a DNS error for host, like the error that net.Dial would return. It
+// returns nil if the response does not report a failed lookup.
 func LookupError(host string, response *http.Response) error {
 	cause := &net.DNSError{Name: host}
 	switch response.Header.Get(proxyStatusHeader) {

@@ -77,7 +77,8 @@ func AccessOf(before, after *statev1.Deployment) []Access {
 	otherKeys := before.GetRestApi().GetApiKeySource() != after.GetRestApi().GetApiKeySource()
 	for _, pair := range allPairs(old, changed) {
 		a, b := old[pair.old], changed[pair.changed]
-		// Name the method that has come or gone, and not the one that takes its place.
+		// If a method was added or removed, report its name, and not that of the method that serves its requests in the other
+		// version.
 		name := pair.changed
 		if b == nil || a != nil && changed[pair.old] == nil {
 			name = pair.old

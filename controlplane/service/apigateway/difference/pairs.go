@@ -17,8 +17,8 @@ type methodsByName = map[string]*apigatewayv1.Method
 // A methodPair names the old and the new method that serve the same request. A name is empty if that version has no such method.
 type methodPair struct{ old, changed string }
 
-// allPairs is like routedPairs, but pairs the methods that no request has reached by their names. A file can have paths that are
-// no valid routes, such as those with placeholders.
+// allPairs returns the result of routedPairs, and also pairs the remaining methods by their names. Such methods remain if a
+// file has paths that are not valid routes, such as paths with placeholders.
 func allPairs(old, changed methodsByName) []methodPair {
 	pairs, _ := routedPairs(old, changed)
 	isPaired := map[string]bool{}
@@ -78,7 +78,8 @@ var pathParameter = pattern.Lazy(`\{[^/]*\}`)
 func samplePaths(old, changed methodsByName) map[string]bool {
 	samples := map[string]bool{}
 	add := func(path string) {
-		// No resource has a literal segment with a space. A greedy parameter also needs a sample with several segments.
+		// Use a sample with a space for parameters, because no literal segment can match it. A greedy parameter also needs a
+		// sample with several segments.
 		short := pathParameter().ReplaceAllString(path, "%20")
 		samples[short] = true
 		if strings.HasSuffix(path, "+}") {
@@ -107,7 +108,8 @@ func samplePaths(old, changed methodsByName) map[string]bool {
 	return samples
 }
 
-// overlap returns the segments of a resource that has the literals of two resources, unless those literals conflict.
+// overlap returns a path that two resources both match, as /a/b for /a/{x} and /{y}/b. There is no such path if their literal
+// segments conflict.
 func overlap(a, b []string) (shared []string, ok bool) {
 	if len(a) > len(b) {
 		a, b = b, a
