@@ -20,9 +20,10 @@ type edgeFeed interface {
 
 // inFlightWatch finds the requests that a persistent program has sent, but has not reported yet.
 //
-// Such a program prints a line only when a request has ended. If the program sends several requests at once, its fast
-// requests keep printing while its slow requests hang, so a figure that is taken too early describes only the fast requests. The
-// edges know the requests that they hold. For a delay elsewhere, the length of that delay decides how long to wait.
+// Such a program prints a line only when a request has ended. If the program sends several requests at once, it keeps reporting
+// fast requests while slow requests hang, so a figure that is measured too early describes only the fast requests. The edges
+// report the requests that are in flight there. If a fault delays requests outside the edges, as a slow link does,
+// inFlightWatch assumes that a request may be waiting for the fault's whole delay.
 type inFlightWatch struct {
 	edges    edgeFeed
 	measures *measure.Set
@@ -47,7 +48,8 @@ func (w *inFlightWatch) addFinished(l history.Line) {
 	w.recent = append(w.stillRecent(), l)
 }
 
-// stillRecent requires the caller to hold w.mu.
+// stillRecent returns the requests in w.recent that ended within the last printTime. The caller must hold w.mu, and must assign
+// the result to w.recent.
 func (w *inFlightWatch) stillRecent() []history.Line {
 	since := w.measures.Offset(time.Now().Add(-printTime))
 	return slices.DeleteFunc(w.recent, func(l history.Line) bool { return l.Return < since })
@@ -76,8 +78,9 @@ func (w *inFlightWatch) longestWait(ctx context.Context, in calls.Window) time.D
 	return longest
 }
 
-// awaitReports waits until the program has reported the requests that are now in flight, or until a timeout. It returns how
-// many requests were unfinished at that timeout, or at the timeout of an earlier probe.
+// awaitReports waits until the program has had time to report the requests that are now in flight. It stops waiting for a
+// request that is older than calls.UserRequestTimeout. It returns the largest number of such overdue requests that this wait or
+// an earlier probe has seen at once.
 func (w *inFlightWatch) awaitReports(ctx context.Context) (overdue int) {
 	const pollInterval = 20 * time.Millisecond
 	began := time.Now()

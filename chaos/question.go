@@ -57,8 +57,8 @@ func CheckActTogether(e *experiment.Experiment) error {
 	return nil
 }
 
-// describeCompatiblePair suggests a replacement for two faults of which the second would end the first. It changes the second
-// fault's target or selector, so that both faults can be active.
+// describeCompatiblePair returns an example of two faults that can be active together, for the error that says that second
+// would end first. The example consists of first, and a variant of second with another target or selector.
 func describeCompatiblePair(first, second fault.Fault) string {
 	note := ""
 	switch {

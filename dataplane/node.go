@@ -116,8 +116,9 @@ type Config struct {
 // requests.
 type Node struct {
 	tally *outage.Tally
-	// lastTable is the most recent table. It is kept while the edge has no valid table, because the other edges still apply
-	// that table's outages.
+	// lastTable is the most recent non-nil table that Install has received, and tally reads the active outages from it.
+	// lastTable stays set while the edge has no valid table. Otherwise tally would treat the outages as ended, and would delete
+	// the shared counter files for first N, which the other edges still use.
 	lastTable atomic.Pointer[compile.Table]
 
 	cfg       Config

@@ -56,10 +56,12 @@ func (c *Cluster) addFault(ctx context.Context, wanted fault.Fault, isHeld bool)
 	return faults.Active{ID: c.backends.Add(wanted, 0, isHeld).GetFault().GetId()}, nil
 }
 
-// FaultHits returns how many requests, calls or queries the active fault with this text has affected. A request counts before
-// its client gets the response. FaultHits returns an error if the fault is not active, or if the exact number is unknown, as
-// for an outage that drops whole connections, or if an edge has stopped since the fault began. The hits of calls and
-// function faults are also unknown while a node is stopped.
+// FaultHits returns how many requests, calls or queries the active fault with this text has affected. A request is counted
+// before its client gets the response.
+//
+// FaultHits returns an error if the fault is not active, or if the exact number is unknown. The number is unknown for an outage
+// that drops whole connections, and if an edge has stopped since the fault began. For faults of the kinds `calls` and
+// `function`, the number is also unknown while a node is stopped.
 func (c *Cluster) FaultHits(ctx context.Context, text string) (int, error) {
 	wanted, err := fault.Parse(text)
 	if err != nil {

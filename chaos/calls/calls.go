@@ -208,7 +208,8 @@ func (t *Tally) StatsOf(name string, waiting ...history.Line) Stats {
 
 // StatsIn is like StatsOf, for the requests of a window.
 func (t *Tally) StatsIn(name string, w Window, waiting ...history.Line) (s Stats) {
-	// Attributing a request to a fault needs the request's result, so only finished requests are filtered in that way.
+	// Attribute only the finished requests to a fault, because attribution needs a request's result. Waiting requests are
+	// selected by their time alone.
 	finished := w
 	if w.Attribute != nil {
 		finished = w.Among(t.SamplesOf(name))

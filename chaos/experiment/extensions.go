@@ -178,8 +178,9 @@ func (e *Experiment) Activities() []*Activity {
 	return out
 }
 
-// CountCheckedSteps returns how many of the method's steps come before or at its last check. The steps after that check are
-// treated as clean-up.
+// CountCheckedSteps returns the number of the method's steps up to and including the last step with a tolerance. The later
+// steps are treated as clean-up. All steps count if the experiment has a hypothesis, a client, or a background step with a
+// tolerance.
 func (e *Experiment) CountCheckedSteps() (count int) {
 	if e.Hypothesis != nil || e.Client != nil {
 		return len(e.Method)

@@ -337,8 +337,8 @@ func New(out io.WriteCloser, now func() time.Time, also func(Line)) *Recorder {
 	return &Recorder{epoch: now(), now: now, out: bufio.NewWriterSize(out, 64<<10), file: out, onLine: also}
 }
 
-// Beside returns a second Recorder with the same clock. That Recorder stores nothing, and only passes each line to the function
-// also.
+// Beside returns a second Recorder with the same clock as r. The new Recorder stores nothing, and only calls also(line) for
+// each line.
 func (r *Recorder) Beside(also func(Line)) *Recorder {
 	return &Recorder{epoch: r.epoch, now: r.now, onLine: also}
 }

@@ -117,8 +117,9 @@ func (l *Lab) InjectFault(ctx context.Context, f fault.Fault, lasts time.Duratio
 // maxHandoverWait limits how long the end of one fault may delay the next fault.
 const maxHandoverWait = 250 * time.Millisecond
 
-// awaitDueFaults waits until the faults on requests whose duration has passed are cleared. The next fault begins only
-// afterwards, so at most one of the two faults affects a request, and the request's time shows which one.
+// awaitDueFaults waits for the expired faults to be cleared, for at most maxHandoverWait. It considers only the faults for
+// which ActsOnRequests is true. The wait keeps an expired fault from overlapping the next fault, so that a request's time shows
+// which fault affected the request.
 func (l *Lab) awaitDueFaults(ctx context.Context) {
 	l.mu.Lock()
 	faults := slices.Collect(maps.Values(l.activeFaults))
@@ -139,8 +140,9 @@ func (h *activeFault) isDue() bool {
 	return h.duration > 0 && time.Since(h.injection.Began) >= h.duration
 }
 
-// announceSuccessor marks the active faults that a later fault will replace. It returns the marked faults that still have time
-// left. The other marked faults are being cleared already, but the later fault may reach the supervisor first.
+// announceSuccessor sets hasSuccessor on each active fault that the fault later will replace, and returns the faults among them
+// that have not expired yet. An expired fault is being cleared already, but needs the mark too, because the supervisor may
+// receive the later fault first.
 func (l *Lab) announceSuccessor(later fault.Fault) (cutShort []*activeFault) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -333,7 +335,8 @@ func (l *Lab) BeginCleanUp(ctx context.Context) {
 	// If the list cannot be read, no fault is marked.
 	listed, _ := l.client.ListFaults(ctx)
 	for _, h := range removable {
-		// The list shows only the newest of several identical faults, so their IDs cannot be compared.
+		// Compare the faults by their text instead of their IDs, because the list shows only the newest of several identical
+		// faults.
 		if slices.ContainsFunc(listed, func(f supervision.Held) bool { return f.Fault.String() == h.injection.Fault.String() }) {
 			h.hasOutlastedChecks.Store(true)
 		}

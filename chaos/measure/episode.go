@@ -88,8 +88,8 @@ func (f Fault) joinedWith(later Fault) Fault {
 	return f.endingAt(max(f.During().To, later.During().To))
 }
 
-// endingAt returns a copy of the fault that ends at the given time. The copy counts all requests in its period, including those
-// that overlap a neighboring fault.
+// endingAt returns a copy of the fault whose period "during" ends at the given time. The copy counts all requests in that
+// period, including the requests that overlap a neighboring fault.
 func (f Fault) endingAt(end int64) Fault {
 	changed := f.withDuring(calls.Window{From: f.During().From, To: end, IsFaulty: true})
 	if end != f.During().To {

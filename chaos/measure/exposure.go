@@ -61,8 +61,9 @@ func (s *Set) hasMissed(f Fault, service ServiceEffect) bool {
 	return len(f.starts) > 0 && !slices.ContainsFunc(f.starts, mayHaveAffected)
 }
 
-// failsAsBefore reports whether requests failed before a fault too, and none hung during the fault. Their failures then do not
-// show that the fault has affected them. For example, each log line on a program's standard output counts as a failure.
+// failsAsBefore reports whether some requests already failed before the fault, and no request was unusually slow during the
+// fault. In that case, failures during the fault do not prove that the fault has affected the requests. For example, a program
+// that logs to standard output always has failures, because each log line counts as a failure.
 func failsAsBefore(f Fault, all []calls.Sample) bool {
 	before, found := f.Periods[experiment.PeriodBefore]
 	limit := normalLatency(f, all)
@@ -114,8 +115,8 @@ func (s Summary) MissedSteps() (names []string) {
 	return names
 }
 
-// A program without any failure may have missed a partial fault by chance. maxMissChance is the highest such probability that
-// still counts as a test of the program.
+// maxMissChance is the highest acceptable probability that a fault with a percentage has missed all of a program's requests by
+// chance. If the probability is higher, a run without failed or slow requests does not prove that the program was tested.
 const maxMissChance = 0.01
 
 // UncertainSteps names the steps whose faults may not have affected the user's program, because the built-in load may have
@@ -137,7 +138,8 @@ func (e Effect) mayHaveHitOnlyLoad(mayAskNoName bool) bool {
 	case own.damage.failed > 0, !f.HitsAnyClient():
 		return false
 	case f.IsOfLookups() && mayAskNoName:
-		// A busy machine can slow a request down too.
+		// Slow requests prove that the program was affected only if the fault adds a delay, because a busy machine can slow
+		// requests down too.
 		return !f.Has(fault.Slows) || own.damage.slow == 0
 	}
 	missChance := math.Pow(1-f.Percent/100, float64(own.Periods[experiment.PeriodDuring].Requests))

@@ -17,7 +17,8 @@ import (
 // Otherwise it belongs to no fault, so that a harmless step is not blamed for the 503s of its neighbor.
 type handover struct{ earlier, later Fault }
 
-// hasSuccessor reports whether a later fault began when f was over, or was being cleared.
+// hasSuccessor reports whether the fault later follows f. That is true if later began at least minPeriod after f began, and the
+// two faults overlap by less than minPeriod, or not at all.
 func (f Fault) hasSuccessor(later Fault) bool {
 	from := later.During().From
 	return from > f.During().To-minPeriod && from >= f.During().From+minPeriod
@@ -74,8 +75,8 @@ func (h *handover) divide(group []calls.Sample) (isOfEarlier, isOfLater func(cal
 	earlierFails := slices.ContainsFunc(group, func(s calls.Sample) bool {
 		return s.IsError() && h.earlier.During().Contains(s) && isOfEarlier(s)
 	})
-	// If neither fault has any other failure, count this failure for the later fault. Otherwise the only failure under `first
-	// 1` could be lost.
+	// A failed request that overlaps both faults counts for the later fault if neither fault has a failure of its own. Without
+	// this rule, the only failure that `first 1` causes might count for neither fault.
 	isOfLater = func(s calls.Sample) bool {
 		return !isShared(s) || s.IsError() && !earlierFails && !laterFails
 	}

@@ -100,9 +100,10 @@ func (s *subject) pairWithPolicy(old *subject, processors int) (pairs []pair) {
 	return slices.Insert(pairs, 0, pair{now: s.seriesOf("", processors), old: []*series{old.seriesOf("", processors)}})
 }
 
-// pairOwnClasses returns a pair for the subject's allowed requests, and one for its denied requests. Each pair compares those
-// requests with their time under the first policy, unless the subject is that policy. Unlike in pairWithPolicy, the groups of
-// requests do not depend on the order of the policies.
+// pairOwnClasses returns one pair for the requests that the subject allows, and one for the requests that it denies. Each pair
+// compares the time of those requests under the subject with their time under the first policy. If the subject is the first
+// policy, its pairs have no old series. Unlike pairWithPolicy, pairOwnClasses groups the requests in the same way for any order
+// of the policies.
 func (s *subject) pairOwnClasses(first *subject, processors int) []pair {
 	pairs := s.pairWithBaseline(nil, processors)
 	for i, p := range pairs {

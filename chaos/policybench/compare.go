@@ -110,8 +110,8 @@ func (c *Config) compare(subjects []*subject, baseline *savedRuns, result eviden
 	return all
 }
 
-// judgesEachPolicy reports whether the limit also applies to the first of several policies. Otherwise that policy is only a
-// baseline.
+// judgesEachPolicy reports whether MaxTime also applies to the first of several policies. If not, the first policy is only the
+// baseline for the other policies.
 func (c *Config) judgesEachPolicy() bool { return c.MaxTime != nil && c.MaxSlowdown == nil }
 
 // pairs returns the series of a subject that are judged. first is the old policy if there are several policies.

@@ -99,7 +99,7 @@ func describeBaseline(comparisons []Comparison) string {
 	}
 	var slower []string
 	for _, c := range comparisons {
-		// A saved baseline is rounded, so an equal time can differ by a few hundredths of a percent.
+		// Ignore a change below 0.1%. A saved baseline is rounded, so equal times can differ by a few hundredths of a percent.
 		if c.Change != nil && c.Change.Low > 0 && c.Change.Center >= 0.1 {
 			slower = append(slower, fmt.Sprintf("%s (%+.1f%%)", c.Name(), c.Change.Center))
 		}

@@ -199,7 +199,8 @@ func readingsOf(outcome verdict.Outcome, summary measure.Summary) []Reading {
 				l.addPeriod(service, experiment.PeriodDuring, ordinary)
 				l.addPeriod(service, experiment.PeriodAfter, detail)
 			case service.IsAtClient:
-				// Include the period "during" too, because the program's slowest request may have come before the later fault.
+				// This fault is only the background of a later fault. Record the program's figures for its period "during"
+				// anyway, because the program's slowest request may have come before the later fault began.
 				l.addPeriod(service, experiment.PeriodDuring, ordinary)
 			}
 		}

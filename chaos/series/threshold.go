@@ -55,8 +55,9 @@ func ParseThreshold(text string, e *experiment.Experiment) (Threshold, error) {
 	return t, nil
 }
 
-// NeedNoLoad reports whether a run with --fault should turn the built-in load off. It should if all thresholds limit the user's
-// program, and the load's hits would hide whether a fault has affected that program.
+// NeedNoLoad reports whether a run with --fault should turn the built-in load off. That is true if all thresholds apply to the
+// user's program, and no fault can tell the program's hits from the load's hits. With the load on, the hits would not show
+// whether a fault has affected the program.
 func NeedNoLoad(thresholds []Threshold, e *experiment.Experiment) bool {
 	isOfOthers := func(t Threshold) bool { return t.group != calls.Own }
 	if e.Client == nil || !e.IsQuestion || len(thresholds) == 0 || slices.ContainsFunc(thresholds, isOfOthers) {
@@ -107,8 +108,8 @@ func JudgeOf(thresholds []Threshold) verdict.ThresholdJudge {
 				result.Result = verdict.NotChecked
 				result.Observed = why
 			}
-			// In the standard figures of a run, the group edges contains only the built-in load. In a probe, that group also
-			// contains the user's requests.
+			// Set Measurement only if the figure includes the user's requests. The group edges includes them if a probe has
+			// measured the figure. In the standard figures of a run, that group contains only the built-in load.
 			isProbe := slices.ContainsFunc(outcome.Figures, func(p verdict.Probe) bool { return p.Name == t.Figure })
 			if isProbe || t.group == calls.Own {
 				result.Measurement = t.measurement
@@ -138,8 +139,9 @@ func (t Threshold) whyUnmeasured(probes []verdict.Probe, summary measure.Summary
 	for _, effect := range summary.Effects {
 		for _, service := range effect.Services {
 			figures, hasPeriod := service.Periods[p.Period]
-			// A program whose requests hang sends only a few. The value from the other faults would hide that fault, so each
-			// fault needs enough requests.
+			// Require enough of the program's requests during each fault, even if the figure has a value. A program sends only
+			// a few requests while they hang, so a value that comes from the other faults would hide the fault that made them
+			// hang.
 			isNeeded := !hasValue || service.IsAtClient && p.Period == experiment.PeriodDuring && figures.Requests > 0
 			if service.Group == p.Calls && hasPeriod && isNeeded && figures.Requests < measure.RequestsFor(p.Quantile) {
 				return fmt.Sprintf("at the step %q, %s", effect.Step, measure.DescribeShortage(p.Quantile, figures.Requests))

@@ -37,7 +37,8 @@ func figuresOf(j *runner.Journal, cfg Config) (figures []Probe) {
 	return figures
 }
 
-// unmeasuredFigures returns a finding for each figure that has no value, unless a threshold reports that.
+// unmeasuredFigures returns a finding for each figure that has no value. It skips a figure that has a threshold, because the
+// threshold's finding already reports the missing value.
 func unmeasuredFigures(figures []Probe, thresholds []Threshold) (findings []Finding) {
 	for _, f := range figures {
 		if f.Value == nil && !slices.ContainsFunc(thresholds, func(t Threshold) bool { return t.Figure == f.Name }) {

@@ -54,7 +54,7 @@ func Containers() (names []string) {
 	return names
 }
 
-// ContainerOf returns the element of Containers as which a document is read, or "".
+// ContainerOf returns the name of a document's format, as Containers lists it, or "" if the document has none of those formats.
 func ContainerOf(root *document.Value) string {
 	if i := slices.IndexFunc(containers, func(c container) bool { return c.matches(root) }); i >= 0 {
 		return containers[i].name

@@ -38,7 +38,8 @@ type description struct {
 	// keys maps a string that identifies each API key to a phrase such as "callers with the API key a".
 	keys    map[string]string
 	content *statev1.Deployment
-	// targets maps the name of each authorizer in a serverless.yml to the text with which the file names its function.
+	// targets maps the name of each authorizer in a serverless.yml to the reference that says what the authorizer calls, such
+	// as a function's name, an ARN or an authorizerId.
 	targets map[string]string
 	// hasMethods is false if the file says nothing about the API's methods.
 	hasMethods bool
@@ -117,8 +118,9 @@ func (d description) routes() (routes []string) {
 	return slices.Compact(routes)
 }
 
-// isCompletedByTemplate reports whether a definition cannot be deployed as it is, because it calls functions of CloudFormation or has
-// no integrations. Its template can then add an authorization to its open methods, as SAM's DefaultAuthorizer does.
+// isCompletedByTemplate reports whether an OpenAPI definition needs a template in order to be deployed, because the definition
+// uses CloudFormation's intrinsic functions or has no integrations. The template can then add an authorization to methods that
+// look open, as SAM's DefaultAuthorizer does.
 func isCompletedByTemplate(root *document.Value) bool {
 	hasIntegration := func(v *document.Value) bool { return v.Get(extension+"integration") != nil }
 	return containsValue(root, (*document.Value).CallsFunction) || !containsValue(root, hasIntegration)
@@ -131,8 +133,9 @@ func containsValue(v *document.Value, matches func(*document.Value) bool) bool {
 		slices.ContainsFunc(v.Fields, func(f document.Field) bool { return containsValue(f.Value, matches) })
 }
 
-// statedAlsoBy returns the part of the content that can be compared with another file. Files of one format have the same
-// defaults. Files of different formats are compared only in the settings that both state.
+// statedAlsoBy returns the part of d.content that can be compared with the file other. If both files have the same format, an
+// omitted setting is compared too, because both files have the same default. If the formats differ, only the settings that both
+// files state are compared.
 func (d description) statedAlsoBy(other description) *statev1.Deployment {
 	content := &statev1.Deployment{RestApi: &apigatewayv1.RestApi{}}
 	own := cmp.Or(d.content.GetRestApi(), &apigatewayv1.RestApi{})
@@ -163,7 +166,8 @@ func (d description) namesEndpoints() bool {
 	return (len(d.endpoints) > 0 || d.format != openAPIFormat) && !slices.ContainsFunc(d.endpoints, isComputed)
 }
 
-// callersByEndpoint maps each associated endpoint to words for the callers who depend on the association.
+// callersByEndpoint maps the ID of each associated VPC endpoint to a phrase that describes the callers who depend on that
+// association.
 func (d description) callersByEndpoint() map[string]string {
 	callers := map[string]string{}
 	for _, id := range d.endpoints {

@@ -28,7 +28,8 @@ var hclStart = pattern.Lazy(`(?m)^\s*((\w+\s*=\s*)?(jsonencode\(|<<)|(resource|d
 // unquotedExpression matches a value that Terraform's templatefile substitutes.
 var unquotedExpression = pattern.Lazy(`"\s*:\s*\$\{`)
 
-// expressionInList matches such a value in a list in brackets, where YAML does not allow braces without quotes.
+// expressionInList matches an unquoted ${…} that is an item of a list in brackets, as in [${vpce}]. YAML does not allow
+// unquoted braces there.
 var expressionInList = pattern.Lazy(`([\[,]\s*)(\$\{[^{}\n]*\})`)
 
 var yamlStart = pattern.Lazy(`(?m)^(Statement|openapi|swagger|provider|resourcePolicy|x-amazon-apigateway-policy):`)
@@ -165,8 +166,8 @@ func embeddedPolicy(v *document.Value) ([]byte, error) {
 
 var domainARN = pattern.Lazy(`^(arn:[a-z-]+):(?:apigateway|execute-api):([a-z0-9-]+:\d+:/domainnames/[^/+]+\+\w+)/?$`)
 
-// DomainOf returns the ARN for which edges evaluate the policy of a private domain name. The argument is that ARN, or the one
-// that API Gateway reports for the name. For any other text, the result is empty.
+// DomainOf returns the execute-api ARN for which edges evaluate the policy of a private domain name. It accepts either the
+// execute-api ARN or the apigateway ARN of the domain name, and returns "" for any other string.
 func DomainOf(arn string) string {
 	match := domainARN().FindStringSubmatch(arn)
 	if match == nil {

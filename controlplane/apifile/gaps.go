@@ -116,7 +116,8 @@ func (g *gaps) requireValues(location string, v *document.Value) {
 		}
 	}
 	if v.Tag == "If" {
-		// The order of the arguments of !If matters, but the comparison treats lists as sets.
+		// Record the whole !If as uncompared too. The order of its arguments matters, but the comparison treats lists as sets,
+		// and would miss swapped arguments.
 		g.noteUncompared(location, v)
 	}
 	for _, item := range v.Items {

@@ -47,8 +47,8 @@ func describeServerless(root *document.Value) description {
 			}
 		}
 	}
-	// Put the preflight methods first. If two methods have the same name, the last one wins, as in the framework, and that must
-	// be the event's explicit method.
+	// Put the preflight methods first, so that an event's explicit OPTIONS method overrides the preflight for the same path, as
+	// in the Serverless Framework. Of two methods with the same verb and path, the last method wins.
 	r.content.Resources = slices.Concat(r.preflights, r.content.Resources)
 	d := description{
 		gaps:         gapsOf(root, r.settings()),
@@ -174,7 +174,8 @@ func (r *serverlessReader) readKeys(keys map[string]string, list *document.Value
 			// The value is a secret, so it is never printed.
 			keys[value+inPlan] = holders
 		case name != "" || key.Get("description") != nil:
-			// The framework numbers the keys' resources, so a key that moves is replaced.
+			// Include the position in the key's identity. The Serverless Framework numbers the CloudFormation resources of API
+			// keys by position, so moving a key in the list replaces that key.
 			holders += fmt.Sprintf(", as generated at position %d", i+1)
 			keys[holders] = holders
 		case inPlan == "":
@@ -235,7 +236,8 @@ func (r *serverlessReader) authorize(method *apigatewayv1.Method, v *document.Va
 	r.content.Authorizers = append(r.content.Authorizers, authorizer)
 }
 
-// identifyFunction returns a text that changes if the target of an authorizer runs other code.
+// identifyFunction returns a fingerprint of the function that an authorizer's target refers to. The fingerprint changes if the
+// target refers to another function, or if the file changes that function's handler or other settings.
 func (r *serverlessReader) identifyFunction(target string) string {
 	code := r.code[generatedFunctionIn(target)]
 	if code != "" && strings.HasPrefix(target, `{"GetAtt":`) {

@@ -45,7 +45,8 @@ var restAPISettings = []setting{
 	{names: "policy", role: isPolicy},
 	{names: "disableExecuteApiEndpoint", role: isCompared},
 	{names: "endpointConfiguration", members: []setting{{names: "types vpcEndpointIds", role: isCompared}, ipAddressType}},
-	// The output of get-rest-api has no methods, so it does not show whether the source of API keys matters.
+	// A change of apiKeySource makes the comparison inconclusive. The output of get-rest-api lists no methods, so it does not
+	// show whether any method requires an API key.
 	{names: "apiKeySource", usual: "HEADER"},
 	{names: "endpointAccessMode", usual: "BASIC"},
 	{names: "id name description version createdDate warnings tags rootResourceId apiStatus* ResponseMetadata", role: describes},
@@ -54,7 +55,8 @@ var restAPISettings = []setting{
 
 const extension = "x-amazon-apigateway-"
 
-// withExtensions adds the rows for the extensions that an object of OpenAPI does not list. API Gateway ignores those of other tools.
+// withExtensions appends two catch-all rows for the OpenAPI extensions that rows does not name. An unlisted x-amazon* extension
+// may decide access, so it gets the role mayDecide. Any other x-* extension is ignored, because API Gateway ignores it too.
 func withExtensions(rows ...setting) []setting {
 	return append(rows, setting{names: "x-amazon*"}, setting{names: "x-*", role: describes})
 }
@@ -97,7 +99,7 @@ var definitionSettings = withExtensions(
 		setting{names: "summary description servers trace", role: describes},
 		setting{names: "parameters", role: handlesContent},
 	)})},
-	// An import ignores the base path unless an option says otherwise.
+	// The server's URL is ignored, because by default an import ignores the base path in that URL.
 	setting{names: "servers", members: withExtensions(endpointSettings, setting{names: "url description variables", role: describes})},
 	setting{names: "openapi swagger info tags externalDocs host basePath schemes", role: describes},
 	setting{names: extension + "documentation " + extension + "importexport-version", role: describes},
@@ -148,7 +150,8 @@ var serverlessSettings = []setting{
 	{names: "functions", members: []setting{{names: "*", members: []setting{
 		eventSettings,
 		{names: "name description tags", role: describes},
-		// serverlessReader.readCode selects the settings that are compared if the function is an authorizer.
+		// These settings are ignored for a backend function. For an authorizer's function, serverlessReader.readCode selects
+		// the settings to compare.
 		{names: "handler image environment runtime* architecture memorySize timeout ephemeralStorageSize layers vpc", role: runsBackend},
 		{names: "role iam* kmsKeyArn awsKmsKeyArn fileSystemConfig reservedConcurrency provisionedConcurrency snapStart", role: runsBackend},
 		{names: "onError destinations maximumEventAge maximumRetryAttempts recursiveLoop durableConfig", role: runsBackend},
@@ -162,7 +165,8 @@ var serverlessSettings = []setting{
 		{names: "*", role: runsBackend},
 	}},
 	{names: "resources", members: []setting{
-		// serverlessReader.overrides selects the resources that belong to the API.
+		// This table ignores all CloudFormation resources, because serverlessReader.overrides separately selects the resources
+		// that affect the API.
 		{names: "Resources extensions", members: []setting{{names: "*", members: []setting{{names: "*", role: runsBackend}}}}},
 		{names: "Outputs Description Metadata AWSTemplateFormatVersion", role: describes},
 	}},
@@ -177,7 +181,8 @@ var serverlessSettings = []setting{
 // gatewayPlugin matches the names of the plugins that add domain names or methods from their settings under custom.
 var gatewayPlugin = pattern.Lazy(`domain|service-proxy`)
 
-// gatewayPluginSettings precede serverlessSettings in a project with such a plugin.
+// gatewayPluginSettings holds extra rows for a project with a plugin that gatewayPlugin matches. These rows take precedence
+// over serverlessSettings.
 var gatewayPluginSettings = []setting{
 	{names: "custom", members: []setting{{names: "customDomain* apiGatewayServiceProxies"}, {names: "*", role: isOnlyReferredTo}}},
 }

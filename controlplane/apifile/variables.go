@@ -67,8 +67,8 @@ func hasOutsideSource(text string) bool {
 // sourcesOf returns the parts of the file from which the variables in a text may take their values, by their locations.
 func sourcesOf(root *document.Value, text string) map[string]*document.Value {
 	sources := map[string]*document.Value{}
-	// Replace the stage with a wildcard, because it can be any key. Append the stage's variable too, because its default value
-	// can be a reference.
+	// Replace each variable for the stage with a wildcard, because the stage's name can be any key. Append the replaced
+	// variables to the text, because their default values can contain further references.
 	text = stageVariable().ReplaceAllString(text, "*") + strings.Join(stageVariable().FindAllString(text, -1), "")
 	for _, match := range referenceStart().FindAllStringSubmatch(text, -1) {
 		path := match[2] + strings.Replace(match[3], "$", "*", 1)

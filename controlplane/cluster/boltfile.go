@@ -64,7 +64,8 @@ func readBolt(path string) (LogStore, error) {
 		return nil, fmt.Errorf("open %s: %w", path, err)
 	}
 	var log LogStore = memoryLog{raft.NewInmemStore()}
-	// bbolt would have to initialize an empty file.
+	// If the file is empty, keep the empty in-memory log. bbolt would try to initialize an empty file, which fails in read-only
+	// mode.
 	if info, err := os.Stat(path); err != nil || info.Size() > 0 {
 		store, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &bbolt.Options{Timeout: time.Second, ReadOnly: true}})
 		if err != nil {

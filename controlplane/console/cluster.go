@@ -126,7 +126,7 @@ func (v *visit) clusterState() (*overview, error) {
 	if v.cfg.Supervisor != nil {
 		page.supervise(v)
 	}
-	// Without a leader, asking for the hits would delay the page.
+	// Ask for the hits only if the cluster has a leader, because the request would otherwise delay the page.
 	if len(page.Faults) > len(page.supervised.Faults) && page.Cluster.Leader != "" {
 		page.addHitsOfRecords(v)
 	}

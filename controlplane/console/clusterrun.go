@@ -28,7 +28,7 @@ func (v *visit) run() error {
 	command := v.r.PostFormValue("command")
 	words := strings.Fields(command)
 	if text := strings.TrimSpace(v.r.PostFormValue("fault")); command == "" && text != "" {
-		// The text stays one word, because a selector can contain any characters.
+		// Pass the fault's text as a single argument, because a selector can contain any characters, including spaces.
 		words = []string{"fault", "add", text, "--for", v.r.PostFormValue("for")}
 		command = "fault add " + quoteFault(text) + " --for " + v.r.PostFormValue("for")
 	}

@@ -6,8 +6,8 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// IsHeldFault reports whether a record is a fault whose end only a running command or supervisor knows. Such a fault would
-// last forever without that process.
+// IsHeldFault reports whether a record is a held fault, which is a fault that a running command or a supervisor must remove
+// when its time is over. Without that process, the fault would last forever.
 func IsHeldFault(r *statev1.Record) bool { return r.GetOutage().GetIsHeld() || r.GetDnsFault().GetIsHeld() }
 
 // heldFaults returns the keys of the records for which IsHeldFault is true.

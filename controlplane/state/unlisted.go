@@ -51,12 +51,14 @@ func (v *View) UnlistedBound(statedMs int64) int64 {
 	return statedMs
 }
 
-// WithUnknownLeases returns the first state of a cluster that is restored from v. It adds the placeholder, with the
-// bound that UnlistedBound returns for statedMs.
+// WithUnknownLeases returns the first state of a cluster that is restored from v. It adds the placeholder places from
+// UnlistedPlaces, which stand for the earlier cluster's processes, with the staleness bound that UnlistedBound returns for
+// statedMs.
 //
-// It also deletes the staleness bounds of the processes that have a data directory. Such a process may have registered
-// a longer bound after the backup, and can serve its cache again after any stop. It registers its bound anew when it
-// reaches the restored cluster. Held faults are deleted too, because their holders belong to the earlier cluster.
+// WithUnknownLeases also deletes the staleness bounds of the processes that have a data directory. Such a process may have
+// registered a longer bound after the backup, and can serve from its cache again after any restart. The process registers its
+// bound anew when it reaches the restored cluster. Held faults are deleted too, because their holders belong to the earlier
+// cluster.
 func (v *View) WithUnknownLeases(statedMs int64) (*View, error) {
 	places := UnlistedPlaces(v.UnlistedBound(statedMs))
 	for r := range v.All(statev1.Type_TYPE_PLACE) {

@@ -37,8 +37,8 @@ func (c *authorizerCall) obtainAnswer(freshness authorizer.Freshness) (*authoriz
 	if hasNoResult || !plan.IsCached() {
 		return c.ask(c.r.Context(), authorizer.Timeout, effect)
 	}
-	// The call continues if its client disconnects, so that a later retry finds the result in the cache. The delay is therefore
-	// never cut short.
+	// Sleep for the whole delay, and call the function, even if the client disconnects. A later retry then finds the result in
+	// the cache.
 	time.Sleep(effect.Delay)
 	answer, err := answers.Of(plan, c.identity, freshness, func() (*authorizer.Answer, error) {
 		return c.ask(context.WithoutCancel(c.r.Context()), authorizer.Timeout-effect.Delay, outage.Effect{})

@@ -148,8 +148,8 @@ func (e *Edge) sufferOutages(q *request, r *http.Request, find outageFinder) ver
 // suffer applies the effect of the outages that find has returned.
 func (e *Edge) suffer(q *request, r *http.Request, effect outage.Effect, find outageFinder) verdict {
 	if effect.Dropped && q.api != nil {
-		// Discard the body of the dropped request. Otherwise the edge would never notice that the client has disconnected after
-		// a large body.
+		// Discard the body of the dropped request. While a large body remains unread, the edge cannot notice that the client
+		// has disconnected.
 		_ = q.body.Discard()
 	}
 	if effect.Dropped {

@@ -36,7 +36,8 @@ type Function struct {
 	// Outages lists the outages that are in force. Tally, which may be nil, counts their hits.
 	Outages outage.List
 	Tally   *outage.Tally
-	// Drawn is an effect of outages that the caller has already decided on. Outages must then be empty.
+	// Drawn is the effect of outages on this call, if the caller has already determined that effect with outage.List.Draw or
+	// DrawFor. Outages must then be empty, so that no hit is counted twice.
 	Drawn outage.Effect
 	// isProxy is set if the function's result describes an HTTP response.
 	isProxy bool
@@ -85,7 +86,8 @@ func (p *Pool) callFunction(ctx context.Context, c *Call, call lambda.Call) (*ht
 	// With any other status, the server may have refused to run the function.
 	c.Sent = res.StatusCode == http.StatusOK
 	if left := c.Request.Context().Err(); left != nil {
-		// A call to a container continues even if its client disconnects.
+		// The client has disconnected, so discard the response. A response can still arrive in that case, because outliveClient
+		// keeps a call to a container running.
 		_ = res.Body.Close()
 		return nil, Aborted, left
 	}

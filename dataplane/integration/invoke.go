@@ -96,8 +96,9 @@ func (p *Pool) startInvocation(client, ctx context.Context, f *Function, call la
 	return res, None, nil
 }
 
-// outliveClient detaches a request from its client, so that the request ends only at its timeout, or when its slot is released.
-// A container keeps working after its caller has disconnected, and crashes if it gets the next call meanwhile.
+// outliveClient detaches a request from its client, so that the request ends only at its deadline, or when the returned
+// function is called. That function also calls endTurn. A container keeps working after its caller has disconnected, and
+// crashes if it receives the next call during that work.
 func outliveClient(out *http.Request, endTurn func()) (*http.Request, func()) {
 	deadline, _ := out.Context().Deadline()
 	ctx := limit(context.WithoutCancel(out.Context()), time.Until(deadline))

@@ -30,8 +30,8 @@ type event struct {
 	// guards both.
 	position fairshare.Position
 	waited   time.Duration
-	// isWithinLimit is true if the function is below its limit, so that the event waits only for a process to start. Host.mu
-	// guards it.
+	// isWithinLimit is true if the function's pending events did not exceed its limit on processes when this event was queued.
+	// Such an event waits only for a process to start. Host.mu guards the field.
 	isWithinLimit bool
 	// onResult is called when the event has its result.
 	onResult func()

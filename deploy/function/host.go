@@ -158,9 +158,9 @@ func New(cfg Config) *Host {
 	return &Host{cfg: cfg, running: map[*process]struct{}{}, alive: map[*process]struct{}{}}
 }
 
-// Invoke passes an event to a process and returns the result. As on AWS, the event is handled even if ctx ends, including
-// during a cold start. An event is canceled with ctx only while it waits because the function is at its limit, or because its
-// zones are down.
+// Invoke passes an event to a process and returns the result. As on AWS, the function handles the event even if ctx ends,
+// including during a cold start. The end of ctx cancels the event only if the event is still queued because the function is at
+// its limit, or because the function's zones are down.
 func (h *Host) Invoke(ctx context.Context, c Call) (Result, error) {
 	e := newEvent(c)
 	if err := h.enqueue(e); err != nil {

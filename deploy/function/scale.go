@@ -123,7 +123,8 @@ func (h *Host) noteWaits() {
 	}
 }
 
-// reportWaits tells the caller of the Invoke API if calls have waited for a limit since a time.
+// reportWaits sets FunctionLimitHeader in a response of the Invoke API if a limit on processes has made any call wait since the
+// given time.
 func reportWaits(w http.ResponseWriter, since time.Time) {
 	if last := lastWait.Load(); last != nil && !last.at.Before(since) {
 		w.Header().Set(requestclass.FunctionLimitHeader, string(last.limit))

@@ -26,7 +26,8 @@ func (h *Host) invokeWithStream(w http.ResponseWriter, r *http.Request, call Cal
 		_ = input.Close()
 	}()
 	w.Header().Set("X-Amz-Executed-Version", h.cfg.Version)
-	// The headers are sent before this call has waited, so they report the waits of the last second instead.
+	// Report the waits of other calls in the last second, because the headers are sent before it is known whether this call
+	// must wait.
 	reportWaits(w, time.Now().Add(-time.Second))
 	stream := lambda.NewStreamWriter(w)
 	if _, err := io.Copy(stream, output); err != nil {

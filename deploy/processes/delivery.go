@@ -69,8 +69,8 @@ func (f *Faults) sendFaults(ctx context.Context, who func(name string) bool) (co
 			continue
 		}
 		asking.Go(func() {
-			// Waiting for a paused process would delay the start and the end of every fault. The process would also
-			// read the outdated lists, in any order, when it resumes.
+			// Skip a paused process, because waiting for it would delay the start and the end of every fault. On resuming, the
+			// process would also read the outdated lists of faults in any order.
 			err := errPaused
 			if !paused {
 				err = f.sendFaultsTo(ctx, name, addresses)

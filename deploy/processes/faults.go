@@ -79,8 +79,8 @@ type lease struct {
 	// endedBy says what has ended the fault, as in supervision.Held, or is "". An ended lease remains only until its holder
 	// stops renewing it. Faults.mu guards it.
 	endedBy string
-	// record is the fault as the cluster has stored it. It is nil for other faults, and once the lease has begun to remove
-	// its record. Faults.mu guards it.
+	// record is the fault as the cluster has stored it. It is nil if the cluster does not store this kind of fault, if the
+	// fault has ended, or if the lease has begun to remove the record. Faults.mu guards it.
 	record *adminv1.DnsFault
 	// hits is guarded by Faults.mu.
 	hits leaseHits
@@ -214,7 +214,8 @@ func (l *lease) isTwinOf(other *lease) bool {
 	return l != other && l.record != nil && l.record.GetId() == other.record.GetId()
 }
 
-// holderPatience is how long a lease outlives its fault, so that a holder can renew it and learn of that end.
+// holderPatience is how long a lease remains after its fault has ended, so that the holder's next renewal can report that the
+// fault has ended.
 const holderPatience = 2 * fault.Lease
 
 // markEnded notes that something other than its holder has ended the fault. Faults.mu is held.

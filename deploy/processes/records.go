@@ -30,8 +30,8 @@ const (
 	followTimeout = 2 * time.Second
 )
 
-// storeInCluster stores the fault of a new lease, and returns the text of the fault that it has replaced. It sets l.undo unless
-// the cluster has refused the fault. Faults.recording is held.
+// storeInCluster stores the fault of a new lease, and returns the text of the earlier fault that the new fault has replaced, or
+// "". It sets l.undo unless the cluster has refused the fault. Faults.recording is held.
 func (f *Faults) storeInCluster(ctx context.Context, l *lease, expires bool) (replaced string, err error) {
 	request := fault.Record(l.fault)
 	request.IsHeld = expires
@@ -114,7 +114,8 @@ func (f *Faults) followRecords(ctx context.Context) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		for l, record := range known {
-			// The list may be older than a change that this supervisor has made meanwhile.
+			// Skip a lease whose record this supervisor has changed during the call, because the list may be older than that
+			// change.
 			if err == nil && l.record == record {
 				l.follow(findRecord(list.GetFaults(), l.fault))
 			}

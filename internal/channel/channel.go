@@ -60,7 +60,8 @@ func limits() grpc.DialOption {
 	return grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(MaxMessage))
 }
 
-// reconnectWithin replaces gRPC's backoff of up to two minutes, during which calls fail although their server is back.
+// reconnectWithin returns an option that caps gRPC's backoff between connection attempts at limit. The default backoff grows to
+// two minutes, during which calls fail although the server is back.
 func reconnectWithin(limit time.Duration) grpc.DialOption {
 	return grpc.WithConnectParams(grpc.ConnectParams{
 		Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: limit},

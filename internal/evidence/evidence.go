@@ -121,8 +121,9 @@ type Doubt struct {
 // DoubtStandardError names the doubt about a program that reports no failure, but writes to standard error.
 const DoubtStandardError = "standard-error"
 
-// IsAcceptedBy reports whether a name in --accept covers the doubt. Release 1.7.0 reported DoubtStandardError as failed-requests,
-// and its command lines keep working.
+// IsAcceptedBy reports whether a name in --accept covers the doubt. The name failed-requests also covers DoubtStandardError,
+// because release 1.7.0 reported that doubt as failed-requests, and command lines that were written for that release must keep
+// working.
 func (d Doubt) IsAcceptedBy(name string) bool {
 	return name == d.Name || name == "failed-requests" && d.Name == DoubtStandardError
 }

@@ -2,8 +2,8 @@ package fault
 
 import "strings"
 
-// RepeatsBackendFault reports whether two faults are identical backend faults. The later fault starts with no hits, and
-// replaces the earlier fault unless a running command holds that one. Different faults of one backend act together.
+// RepeatsBackendFault reports whether f and earlier are identical backend faults. Adding f then replaces earlier, unless a
+// running command holds earlier, and f starts with no hits. Faults of one backend that are not identical stay active together.
 func (f Fault) RepeatsBackendFault(earlier Fault) bool {
 	return f.Kind == Backend && f.String() == earlier.String()
 }

@@ -236,8 +236,8 @@ func (f Fault) IsOnClientLink() bool {
 	return f.Kind == Link && slices.Contains(slices.Concat(f.On, f.To), Clients)
 }
 
-// HitsAnyClient reports whether the fault's hits include those of the built-in load. That is true of faults on packets and DNS
-// queries, which do not show who has sent them.
+// HitsAnyClient reports whether the fault counts the hits of every client, so that the built-in load's hits cannot be excluded.
+// That is true of faults on packets and DNS queries, because a packet or a query does not show which program has sent it.
 func (f Fault) HitsAnyClient() bool {
 	return f.Kind == DNS && !f.Has(DelaysChanges) || f.IsOnClientLink()
 }

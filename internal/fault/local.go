@@ -17,7 +17,8 @@ type Local struct {
 	mu       sync.Mutex
 	edges    []*Set
 	backends []localFault
-	// added counts the backend faults so far, and begun the other faults, so that no ID is used twice.
+	// added counts the calls of Add, and begun counts the faults that BeginRecorded has begun. Each counter supplies the IDs of
+	// its faults, so that no ID is used twice.
 	added, begun int
 	// recorded counts the hits of DNS and endpoint faults for all nodes and DNS servers.
 	recorded Set

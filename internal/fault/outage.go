@@ -56,8 +56,8 @@ func checkOutageTarget(kind Kind, word string) error {
 }
 
 // OutageID returns the ID under which the cluster stores an outage. A fault with the same ID replaces the earlier fault. The ID
-// contains the target and the selector. For the kind Calls, it also contains the effect, so that calls can be both slow and
-// throttled.
+// contains the target and the selector. For the kind Calls, the ID also contains the effect, so that a slow fault and a
+// throttle fault can be active on the same calls.
 func (f Fault) OutageID() string {
 	id := string(f.Kind) + "/" + f.On.String()
 	switch {

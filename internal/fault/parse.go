@@ -17,8 +17,8 @@ import (
 // bothWays is the keyword that begins a fault of both directions of a link, as in "links edges nodes cut".
 const bothWays = "links"
 
-// Parse reads the text of a fault. It is made of words, so that a shell needs no quotes. Only the
-// target of an outage, a path and a header can be in double quotes, because they can contain spaces and commas.
+// Parse parses the text of a fault. The text consists of plain words, so it usually needs no quotes in a shell. Double quotes
+// are allowed only around a path, a header, or an outage's target, because these values can contain spaces and commas.
 func Parse(text string) (Fault, error) { return newParser(text).whole(text) }
 
 // ParseAllowingZero is like Parse, but accepts zero as a time or a percentage. Such a fault is a placebo, which describes the first

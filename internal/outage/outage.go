@@ -116,7 +116,8 @@ func (l List) OfFunction(arn string) List {
 // AllAPIs is the API of an outage that affects every API.
 const AllAPIs = "*"
 
-// OfAPI returns the outages of all requests to an API's stage. If stage is "", it returns those that affect all stages.
+// OfAPI returns the outages that apply to every request to an API's stage, which excludes outages with a selector. If stage is
+// "", it returns only the outages that apply to all stages.
 func (l List) OfAPI(id, stage string) List {
 	return l.Where(func(o *outagev1.Outage) bool { return isOfStage(o, id, stage) })
 }
@@ -152,7 +153,8 @@ func (l List) Failing(timeout time.Duration) (all, some *outagev1.Outage) {
 
 // Effect is what outages do to one request. The zero Effect does nothing.
 type Effect struct {
-	// Delay precedes everything else. DelayedBy is the text of the last outage that has added to it.
+	// Delay is how long the request waits before it is dropped, gets Status, or proceeds. DelayedBy is the text of the last
+	// outage that has added to Delay.
 	Delay     time.Duration
 	DelayedBy string
 	// Dropped is set if the request gets no response. Otherwise, a Status other than 0 replaces the response.

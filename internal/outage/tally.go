@@ -104,7 +104,8 @@ type Tally struct {
 	dir     string
 	inForce func() List
 	started time.Time
-	// checksOf is set only in a Tally from ForChecks, and points to the Tally in which that one counts its checks.
+	// checksOf is set only in a Tally that ForChecks has returned. It points to the original Tally, which stores the counts of
+	// the checks.
 	checksOf *Tally
 
 	mu     sync.Mutex
@@ -121,8 +122,8 @@ type endedCount struct {
 // maxEnded is the number of ended outages whose hits a Tally reports.
 const maxEnded = 256
 
-// NewTally returns a Tally for the outages that inForce returns. That list must be at least as recent as the list of any
-// request.
+// NewTally returns a Tally for the outages that inForce returns. The result of inForce must be at least as recent as any list
+// of outages that is applied to a request, because the Tally treats an unlisted outage as ended.
 //
 // For first N, all tallies with the same dataDir number the requests together in a shared file, so they need neither a leader
 // nor a network. If dataDir is "", the Tally numbers only its own requests.
@@ -202,8 +203,8 @@ func (t *Tally) newCount(o *outagev1.Outage) *Count {
 	return &Count{}
 }
 
-// countOf returns the Count of an outage. If the outage has ended since the request began, it returns a Count whose first N are
-// used up.
+// countOf returns the Count of an outage. If the outage has ended since the request began, countOf returns an exhausted Count,
+// so that an outage with first N selects no further request.
 func (t *Tally) countOf(o *outagev1.Outage) *Count {
 	key := Key(o)
 	t.mu.Lock()
@@ -219,8 +220,8 @@ func (t *Tally) countOf(o *outagev1.Outage) *Count {
 	return ended
 }
 
-// Find returns the Count of the outage with a text that began at the given time, or at any time if beganAt is 0.
-// It returns nil if no such outage is in force. The Count remains readable after the outage has ended.
+// Find returns the Count of the active outage that has the given text and began at beganAt. If beganAt is 0, any start time
+// matches. Find returns nil if there is no such outage. The Count remains readable after the outage has ended.
 func (t *Tally) Find(text string, beganAt int64) *Count {
 	if t == nil {
 		return nil

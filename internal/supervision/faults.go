@@ -27,8 +27,8 @@ type Held struct {
 	HitsIncomplete bool
 	// IsUncounted is true if nothing has counted the hits.
 	IsUncounted bool
-	// EndedBy is set if something other than the fault's holder has ended the fault. It completes the sentence "It was …". Only
-	// the holder sees such a fault.
+	// EndedBy is set if something other than the fault's holder has ended the fault. Its value completes the sentence "It was
+	// …". Lists of faults omit an ended fault, so only the holder sees this field set.
 	EndedBy string
 }
 
@@ -88,7 +88,8 @@ type Wanted struct {
 	ForMS int64 `json:"for_ms,omitempty"`
 	// UntilCleared adds a fault that does not expire, regardless of ForMS.
 	UntilCleared bool `json:"until_cleared,omitempty"`
-	// IsHolder is true if the caller will renew the fault. A request without a duration implies that.
+	// IsHolder is true if the caller will keep renewing the fault. If neither ForMS nor UntilCleared is set, the caller counts
+	// as a holder regardless of this field.
 	IsHolder bool `json:"holder,omitempty"`
 	// ConfirmTimeoutMS is how long to keep asking the processes that have not confirmed the fault; 0 means to ask once.
 	ConfirmTimeoutMS int64 `json:"patience_ms,omitempty"`
@@ -159,8 +160,9 @@ func (c Client) EndFaultsOnRequests(ctx context.Context) error {
 	if c.tryToEndFaultsOnRequests(ctx) == nil {
 		return nil
 	}
-	// Try again for a supervisor of release 1.6.0, which keeps running during an upgrade. Its first attempt can fail while it
-	// restores a replaced fault of an API that the reset has deleted.
+	// Try again, because a supervisor of release 1.6.0 may still be running after an upgrade. When such a supervisor clears a
+	// fault, it restores the earlier fault that was replaced. That step can fail the first attempt if the reset has deleted the
+	// earlier fault's API.
 	return c.tryToEndFaultsOnRequests(ctx)
 }
 

@@ -32,14 +32,15 @@ type inputs struct {
 	*cli.Globals
 	// values maps each placeholder, such as ${vpce}, to its value.
 	values map[string]string
-	// used holds the placeholders that a file contains. The requests of policy eval are read by another goroutine.
+	// used holds the placeholders from --var that were found in a file. It is a sync.Map, because policy eval reads its
+	// requests in another goroutine.
 	used sync.Map
 }
 
-// lineBreaks turns a value into one line, so that errors still give the line in the user's file.
+// lineBreaks replaces the line breaks in a value with spaces, so that the line numbers in errors still match the user's file.
 var lineBreaks = strings.NewReplacer("\r\n", " ", "\n", " ", "\r", " ")
 
-// withInputs runs a command that reads files, and then warns about the variables that those files lack.
+// withInputs runs a command that reads files, and then warns about each --var whose placeholder appears in none of those files.
 func (f varFlag) withInputs(g *cli.Globals, run func(*inputs) error) error {
 	in := &inputs{Globals: g, values: map[string]string{}}
 	for _, variable := range f.Var {
@@ -147,7 +148,7 @@ func askForValues(placeholders []string) string {
 	return "to fill in the file's placeholders, add " + strings.Join(flags, " ")
 }
 
-// withPlaceholders adds askForValues to the reason why a file is refused, if the file has placeholders.
+// withPlaceholders appends the advice from askForValues to the error reason, if the file still has placeholders.
 func (f policyFile) withPlaceholders(reason error) error {
 	if placeholders := f.Placeholders(); len(placeholders) > 0 {
 		return fmt.Errorf("%w; %s", reason, askForValues(placeholders))

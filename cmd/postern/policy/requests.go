@@ -86,7 +86,8 @@ func compact(text []byte) (out []byte, firstLines []int) {
 	}
 }
 
-// loadQueries reads all requests of a file. It drops their expectations, because a baseline contains a hash of the requests.
+// loadQueries reads all requests of a file. It clears each request's Expect field, so that expectations do not change the hash
+// of the requests that a baseline stores.
 func loadQueries(in *inputs, name string) ([]*policy.Query, error) {
 	text, err := in.read(name)
 	if err != nil {

@@ -436,7 +436,8 @@ func (a *server) RemovePeer(ctx context.Context, req *adminv1.RemovePeerRequest)
 	if req.GetId() == "" {
 		return nil, apierr.BadRequest("The id of the node is required")
 	}
-	// Record the lost hits before the removal, because a leader that removes itself cannot write afterwards.
+	// Mark the outages' hits as incomplete before removing the node, because a leader that removes itself cannot write
+	// afterwards.
 	a.noteRemovedNode(ctx)
 	if err := a.cfg.Membership.RemovePeer(ctx, req.GetId(), req.GetForce()); err != nil {
 		return nil, err

@@ -125,8 +125,8 @@ func (l *Ledger) drop(id string) {
 	delete(l.pending, id)
 }
 
-// Pending returns the number of unsettled changes in the Ledger's cache. visited counts the changes among them that belong to
-// an API, and which its deployment must therefore examine.
+// Pending returns two counts of the unsettled changes in the Ledger's cache. all counts every such change. visited counts only
+// the changes that belong to api, which a deployment of that API must examine.
 func (l *Ledger) Pending(api state.Key) (all, visited int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

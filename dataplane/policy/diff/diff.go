@@ -72,7 +72,7 @@ func Compare(old, new *policy.Document, o Options) (Result, error) {
 }
 
 // placeholder matches the usual ways to mark a value that a tool or a person replaces later: ${name}, ${AWS::Region}, {{name}},
-// <name> and YOUR_NAME. A policy variable has one colon in its name.
+// <name> and YOUR_NAME. It does not match a policy variable such as ${aws:username}, whose name contains a single colon.
 var placeholder = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`\$\{(AWS::)?\w[^:{}]*\}|\{\{[^{}]+\}\}|<[\w -]+>|\b[A-Z]+(_[A-Z]+)+\b`)
 })
@@ -84,8 +84,8 @@ func (c *comparison) run(denyCounts bool) Result {
 		counts := denyCounts || !d.isOfDeny
 		switch w, reason := c.find(&d); {
 		case w != nil:
-			// Assume that a placeholder can match, because it stands for a real value, although no request contains the
-			// placeholder's own text.
+			// Do not mark the example as hypothetical if either policy contains a placeholder. No real request contains the
+			// placeholder's own text, but a request can contain the value that replaces the placeholder.
 			w.Hypothetical = w.Hypothetical && !placeholder().Match(text(c.old)) && !placeholder().Match(text(c.new))
 			*d.slot(&r) = w
 			if counts {

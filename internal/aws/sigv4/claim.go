@@ -293,8 +293,9 @@ func basicTime(b []byte) (time.Time, bool) {
 	return t, err == nil
 }
 
-// lastFor returns how long a presigned URL is valid. Only S3 requires X-Amz-Expires. Without that parameter, API Gateway
-// accepts a URL for as long as it accepts a signed header (https://stackoverflow.com/a/66961500).
+// lastFor sets c.Expires, the lifetime of a presigned URL, from the value of X-Amz-Expires. It returns an error if that value
+// is invalid, or is missing for S3, the only service that requires it. For other services, the lifetime defaults to maxSkew,
+// because API Gateway accepts such a URL for as long as it accepts a signed header (https://stackoverflow.com/a/66961500).
 func (c *Claim) lastFor(expires []byte) error {
 	if expires == nil && string(c.Service) != "s3" {
 		c.Expires = maxSkew

@@ -77,8 +77,8 @@ func AccessOf(before, after *statev1.Deployment) []Access {
 	otherKeys := before.GetRestApi().GetApiKeySource() != after.GetRestApi().GetApiKeySource()
 	for _, pair := range allPairs(old, changed) {
 		a, b := old[pair.old], changed[pair.changed]
-		// If a method was added or removed, report its name, and not that of the method that serves its requests in the other
-		// version.
+		// Report a removed method under its old name, and an added method under its new name. The pair's other name may belong
+		// to a different method, such as ANY /{proxy+}, that serves the same requests in the other version.
 		name := pair.changed
 		if b == nil || a != nil && changed[pair.old] == nil {
 			name = pair.old

@@ -78,8 +78,8 @@ var pathParameter = pattern.Lazy(`\{[^/]*\}`)
 func samplePaths(old, changed methodsByName) map[string]bool {
 	samples := map[string]bool{}
 	add := func(path string) {
-		// Use a sample with a space for parameters, because no literal segment can match it. A greedy parameter also needs a
-		// sample with several segments.
+		// Replace each parameter with an encoded space, which no literal segment can match. A greedy parameter also needs a
+		// second sample with several segments.
 		short := pathParameter().ReplaceAllString(path, "%20")
 		samples[short] = true
 		if strings.HasSuffix(path, "+}") {

@@ -44,8 +44,9 @@ type API struct {
 	Notes []string
 	// Errors holds the errors in the definition, in document order.
 	Errors []*document.Error
-	// UnknownSecurity maps a method such as "GET /pets" to the requirements that the definition does not explain. An import
-	// ignores them, but a tool such as SAM can complete them first. It is set only with Options.OnlyAccess.
+	// UnknownSecurity maps a method such as "GET /pets" to its security requirements that are undefined or incomplete in the
+	// definition. An import ignores such requirements, but a tool such as SAM can complete them before the import.
+	// UnknownSecurity is set only with Options.OnlyAccess.
 	UnknownSecurity map[string][]string
 
 	at map[proto.Message]*document.Value
