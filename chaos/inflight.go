@@ -55,7 +55,7 @@ func (w *inFlightWatch) stillRecent() []history.Line {
 	return slices.DeleteFunc(w.recent, func(l history.Line) bool { return l.Return < since })
 }
 
-// longestWait returns the age of the oldest unreported request in a window, or 0.
+// longestWait returns the age of the oldest request in a window whose result the program has not printed yet, or 0.
 func (w *inFlightWatch) longestWait(ctx context.Context, in calls.Window) time.Duration {
 	w.edges.RecordFinishedRequests(ctx)
 	inFlight := w.edges.InFlight()

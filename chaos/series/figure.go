@@ -199,8 +199,8 @@ func readingsOf(outcome verdict.Outcome, summary measure.Summary) []Reading {
 				l.addPeriod(service, experiment.PeriodDuring, ordinary)
 				l.addPeriod(service, experiment.PeriodAfter, detail)
 			case service.IsAtClient:
-				// This fault is only the background of a later fault. Record the program's figures for its period "during"
-				// anyway, because the program's slowest request may have come before the later fault began.
+				// A later fault began while this fault was still active. Record the program's figures for this fault anyway,
+				// because the program's slowest request may have come before the later fault began.
 				l.addPeriod(service, experiment.PeriodDuring, ordinary)
 			}
 		}

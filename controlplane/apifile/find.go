@@ -61,8 +61,8 @@ func (a Attachment) DescribesAPI() bool { return a.describe != nil }
 // Policy is the JSON of a policy.
 type Policy struct {
 	JSON []byte
-	// source is the text of the file, in which Placeholders searches. It is nil for a format that is never accepted, such as
-	// HCL.
+	// source is the file's text, from which Placeholders reads the names. It is nil if Find refuses the file's format, as it
+	// does for HCL.
 	source []byte
 	Attachment
 }

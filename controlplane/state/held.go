@@ -8,7 +8,9 @@ import (
 
 // IsHeldFault reports whether a record is a held fault, which is a fault that a running command or a supervisor must remove
 // when its time is over. Without that process, the fault would last forever.
-func IsHeldFault(r *statev1.Record) bool { return r.GetOutage().GetIsHeld() || r.GetDnsFault().GetIsHeld() }
+func IsHeldFault(r *statev1.Record) bool {
+	return r.GetOutage().GetIsHeld() || r.GetDnsFault().GetIsHeld()
+}
 
 // heldFaults returns the keys of the records for which IsHeldFault is true.
 func (v *View) heldFaults() (keys []*statev1.Key) {

@@ -37,7 +37,7 @@ type Reserves struct {
 // Report is what an edge tells a client about a request.
 type Report struct {
 	Class Class
-	// IsInjected is true if the edge has sent the status of a fault.
+	// IsInjected is true if the response's HTTP status comes from an injected fault.
 	IsInjected bool
 	Reserves
 }
