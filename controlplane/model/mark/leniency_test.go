@@ -16,8 +16,8 @@ var leniencyTexts = map[string]struct{ lenient, strict string }{
 			"gets 500.",
 	},
 	"bucket-policy": {
-		lenient: "A bucket's `Deny` applies only on a cluster with authentication and to service integrations, and " +
-			"not if it tests the network or a header. Without authentication, unsigned requests succeed.",
+		lenient: "A bucket's `Deny` applies in only two cases: on a cluster with authentication, and to service integrations. " +
+			"A `Deny` that tests the network or a header is ignored. Without authentication, unsigned requests succeed.",
 		strict: "The `Deny` [stops every caller](services.md#s3). An unsigned request to one of S3's host names " +
 			"needs a policy that allows everyone.",
 	},
