@@ -28,8 +28,10 @@ func TestPercentilesAreTheClientsOwn(t *testing.T) {
 			percent float64
 			needs   int
 		}{{50, 5}, {75, 5}, {90, 10}, {95, 20}, {99, 100}, {99.9, 1000}}[r.IntN(6)]
-		f := virtualFault{kind: harm(fmt.Sprintf("api all slow 600ms %d%%", 15+r.IntN(50))), lasts: drawTime(r, 2*time.Second, 8*time.Second)}
-		c := virtualClient{isPersistent: r.IntN(2) == 0, isConcurrent: r.IntN(2) == 0, interval: drawTime(r, 20*time.Millisecond, time.Second/4)}
+		f := virtualFault{kind: harm(fmt.Sprintf("api all slow 600ms %d%%", 15+r.IntN(50)))}
+		f.lasts = drawTime(r, 2*time.Second, 8*time.Second)
+		c := virtualClient{isPersistent: r.IntN(2) == 0, isConcurrent: r.IntN(2) == 0}
+		c.interval = drawTime(r, 20*time.Millisecond, time.Second/4)
 		figure := fmt.Sprintf("own p%g during", percentile.percent)
 		run := runVirtually(t, f, c, virtualGate{threshold: figure + " < 300ms"}, seed)
 		outcome := run.result.Outcome
@@ -73,7 +75,8 @@ func TestThresholdsOnOtherFigures(t *testing.T) {
 	} {
 		outcome := runVirtually(t, test.fault, c, virtualGate{threshold: test.threshold}, 1).result.Outcome
 		if outcome.ExitCode != test.code || !strings.Contains(outcome.Sentence, test.says) {
-			t.Errorf("%s: got the exit code %d and %q, want %d and %q", test.threshold, outcome.ExitCode, outcome.Sentence, test.code, test.says)
+			t.Errorf("%s: got the exit code %d and %q, want %d and %q",
+				test.threshold, outcome.ExitCode, outcome.Sentence, test.code, test.says)
 		}
 	}
 }

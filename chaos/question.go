@@ -48,9 +48,8 @@ func CheckActTogether(e *experiment.Experiment) error {
 		}
 		later := a.Provider.Postern.Fault
 		if i := slices.IndexFunc(earlier, later.Replaces); i >= 0 {
-			return fmt.Errorf("%q would end %q, because a target has one fault at a time. Faults of two targets or selectors act together, "+
-				"such as %s",
-				later, earlier[i], describeCompatiblePair(earlier[i], later))
+			return fmt.Errorf("%q would end %q, because a target has one fault at a time. "+
+				"Faults of two targets or selectors act together, such as %s", later, earlier[i], describeCompatiblePair(earlier[i], later))
 		}
 		earlier = append(earlier, later)
 	}

@@ -79,7 +79,8 @@ func (c *Cluster) deploy(ctx context.Context, definition string, isPrivate bool)
 	}
 	if isPrivate && imported.GetPolicy() == "" {
 		patch := []*awsv1.PatchOperation{{Op: new("replace"), Path: new("/policy"), Value: new(openPolicy)}}
-		if _, err := gateway.UpdateRestApi(inAccount, &apigatewayv1.UpdateRestApiRequest{RestApiId: api.ID, PatchOperations: patch}); err != nil {
+		update := &apigatewayv1.UpdateRestApiRequest{RestApiId: api.ID, PatchOperations: patch}
+		if _, err := gateway.UpdateRestApi(inAccount, update); err != nil {
 			return api, err
 		}
 	}

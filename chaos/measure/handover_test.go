@@ -109,7 +109,8 @@ func TestFailuresAtAHandover(t *testing.T) {
 		s.Add(history.Line{Kind: history.Fault, Key: "2", Call: 5e6, Value: c.second})
 		for _, r := range c.failed {
 			s.Add(history.Line{
-				Kind: history.UserRequest, Target: history.AtClient, Outcome: history.Failed, Call: 1000 * r.sentMs, Return: 1000 * r.endedMs,
+				Kind: history.UserRequest, Target: history.AtClient, Outcome: history.Failed,
+				Call: 1000 * r.sentMs, Return: 1000 * r.endedMs,
 			})
 		}
 		faults := s.Faults([]Step{step(2, 5.05), step(5, 8)})

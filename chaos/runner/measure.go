@@ -60,7 +60,8 @@ func (r *execution) measureRequests(
 	case p.Calls == calls.Own && r.cfg.StartClient != nil:
 		// A program whose requests hang sends few of them, and these are all that there is to judge.
 		if requests == 0 {
-			return 0, inconclusiveError{errors.New("your program reported no request in that time; lengthen the fault and the pauses, or give it a shorter timeout")}
+			return 0, inconclusiveError{errors.New("your program reported no request in that time; " +
+				"lengthen the fault and the pauses, or give it a shorter timeout")}
 		}
 	case requests == 0 && p.Calls == calls.Own:
 		return 0, inconclusiveError{errNoOwnRequest}

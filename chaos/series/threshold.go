@@ -172,7 +172,8 @@ func (t Threshold) judge(readings []Reading) verdict.Threshold {
 	// A time of 0 was only too short to observe.
 	isUnresolved := r.Unit == Milliseconds && value == 0 && t.limit < r.Resolution
 	if isUnresolved {
-		judged.Observed = "it was under " + r.Unit.Format(r.Resolution) + ", and the run cannot observe a shorter time; raise the limit, or send more requests"
+		judged.Observed = "it was under " + r.Unit.Format(r.Resolution) +
+			", and the run cannot observe a shorter time; raise the limit, or send more requests"
 	}
 	order := cmp.Compare(value, t.limit)
 	switch isMet := order == 0 && t.allowsLimit || order != 0 && t.isFloor == (order > 0); {

@@ -288,7 +288,8 @@ func TestClientThatReportsItself(t *testing.T) {
 		"ignored errors":      {more: client, method: method, cfg: reporting(refused, fine), says: "as curl does without -f"},
 		"reported errors":     {more: client, method: method, cfg: reporting(refused, failedAt(2)), omits: "scope"},
 		"a log beside errors": {
-			more: client, method: method, cfg: reporting(Program{LastLog: logAt(2), AtEdges: refused.AtEdges}, fine), code: 2, says: logDoubt,
+			more: client, method: method, cfg: reporting(Program{LastLog: logAt(2), AtEdges: refused.AtEdges}, fine),
+			code: 2, says: logDoubt,
 		},
 		"a log without errors": {more: client, method: method, cfg: warning(9999, fine)},
 		"a fault that it may have missed": {

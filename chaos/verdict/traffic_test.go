@@ -115,7 +115,7 @@ func TestTrafficEvidence(t *testing.T) {
 		"one probe as the client":  {text: hypothesis(up, own) + method(fault9s), want: 2, says: "for 9 s of the step"},
 		"a probe before the fault": {text: program + method(own, fault2s), client: steady, want: 2, says: `before the step "break"`},
 		"a probe before an action": {text: program + method(fault2s, own, deploy), client: steady, want: 2, says: `step "deploy"`},
-		"a probe right after one":  {text: program + method(fault2s, deploy, own), client: steady, want: 2, says: "meet the effect"},
+		"a probe right after one":  {text: program + method(fault2s, deploy, own), client: steady, want: 2, says: "could affect"},
 		"a client that ends first": {text: program + method(fault2s, deployed, own), client: requests(0, 3), want: 2, says: `step "deploy"`},
 		"a pause after an action":  {text: program + method(fault2s, deployed, own), client: steady, observed: true},
 		"a probe early in a fault": {text: program + method(fault2s, own, wait), client: steady, want: 2, says: "for 5.0 s after"},

@@ -169,10 +169,12 @@ func TestCompare(t *testing.T) {
 			unexamined: "functions.f.alarms",
 		},
 		"a function's URL": {
-			old: service("", "", ""), changed: strings.Replace(service("", "", ""), "{f: {", "{f: {url: true, ", 1), doubt: "functions.f.url",
+			old: service("", "", ""), changed: strings.Replace(service("", "", ""), "{f: {", "{f: {url: true, ", 1),
+			doubt: "functions.f.url",
 		},
 		"a function's condition": {
-			old: service("", "", ""), changed: strings.Replace(service("", "", ""), "{f: {", "{f: {condition: a, ", 1), doubt: "f.condition",
+			old: service("", "", ""), changed: strings.Replace(service("", "", ""), "{f: {", "{f: {condition: a, ", 1),
+			doubt: "f.condition",
 		},
 		"a plugin's methods": {
 			old:     service("", "", "plugins: [serverless-apigateway-service-proxy]"),

@@ -13,7 +13,7 @@ func TestDescribeCalls(t *testing.T) {
 	for want, counts := range map[string]*adminv1.ListDnsFaultsResponse{
 		"calls all throttle: refused 3 calls (2 of ec2:CreateVpc, 1 of s3)": {AffectedCalls: three},
 		"calls all slow 1s: delayed 3 calls":                                {AffectedCalls: three},
-		"calls all throttle: refused no call; the fault spares":             {},
+		"calls all throttle: refused no call; the fault exempts":            {},
 		"calls all throttle: refused no call; the count may be too low":     {Incomplete: true},
 	} {
 		text, _, _ := strings.Cut(want, ":")

@@ -161,13 +161,14 @@ func (c *evalCmd) replay(ctx context.Context, in *inputs, program *policy.Progra
 	found := newMistakes(g, c.Request, program.Document())
 	expected := expectations{g: g, file: c.Request}
 	describe := decisionText(g, program.Document(), found)
-	totals, err := jsonlines.ReplayLines(ctx, program, lines, g.Stdout, func(position, line int, q *policy.Query, d policy.Decision) string {
+	answer := func(position, line int, q *policy.Query, d policy.Decision) string {
 		if firstLines != nil {
 			line = firstLines[position]
 		}
 		expected.check(line, q, d)
 		return describe(position, q, d)
-	})
+	}
+	totals, err := jsonlines.ReplayLines(ctx, program, lines, g.Stdout, answer)
 	switch {
 	case err != nil:
 		return fmt.Errorf("%s: %w", c.Request, err)

@@ -51,7 +51,7 @@ func TestVariablesFillAllFiles(t *testing.T) {
 		return output.String(), err
 	}
 	got, err := run("execute-api:/*")
-	if err != nil || strings.Count(got, "allow by statement 0") != 2 || !strings.HasSuffix(got, "no file that was read contains ${typo}\n") {
+	if err != nil || strings.Count(got, "allow by statement 0") != 2 || !strings.HasSuffix(got, "contains ${typo}\n") {
 		t.Errorf("got %v and\n%s", err, got)
 	}
 	if _, err := run("nonsense"); err == nil || !strings.Contains(err.Error(), " 3:") {

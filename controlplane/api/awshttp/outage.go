@@ -59,7 +59,8 @@ func (g *Gateway) carryCall(r *http.Request, c *callInfo, to destination) {
 		return
 	}
 	g.flows.Fail(connection, time.Now())
-	g.logger.Info("a call gets no response, because an outage blocks its network path out of its VPC", "client", way.Client.Name, "host", host)
+	g.logger.Info("a call gets no response, because an outage blocks its network path out of its VPC",
+		"client", way.Client.Name, "host", host)
 	g.dropWhile(r, func() bool {
 		way, _ := g.routeProgram(source.Addr(), host, port)
 		return way.IsOut

@@ -89,9 +89,10 @@ var kinds = []Kind{
 		inProject: unmappedDomains,
 	},
 	{
-		Name:               "not-judged",
-		Severity:           doubt,
-		Meaning:            "An edge may serve an older version, or a request depends on an unknown value or cannot be followed to its end.",
+		Name:     "not-judged",
+		Severity: doubt,
+		Meaning: "An edge may serve an older version, or a request depends on an unknown value " +
+			"or cannot be followed to its end.",
 		Fix:                "Test this caller with real requests.",
 		inStage:            []stageRule{unjudgedCallers},
 		withoutStage:       formerStages,

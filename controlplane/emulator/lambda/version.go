@@ -119,7 +119,8 @@ func (s *server) CreateAlias(ctx context.Context, req *lambdav1.CreateAliasReque
 		case found:
 			return nil, apierr.AlreadyExists(conflict("Alias already exists: %s", f.GetAliases()[at].GetAliasArn()))
 		case err == nil || !nameOf().MatchString(req.GetName()):
-			return nil, invalid("The name of an alias has up to 64 letters, digits, hyphens and underscores, and is not a number: %q", req.GetName())
+			return nil, invalid("The name of an alias has up to 64 letters, digits, hyphens and underscores, and is not a number: %q",
+				req.GetName())
 		}
 		a := &lambdav1.AliasConfiguration{
 			Name:        req.Name,

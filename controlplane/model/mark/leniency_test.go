@@ -28,7 +28,7 @@ var leniencyTexts = map[string]struct{ lenient, strict string }{
 			"the certificate belongs to another account or does not cover the name.",
 	},
 	"egress-rules": {
-		lenient: "Egress rules of security groups have no effect, nor do network ACLs on the way to a public " +
+		lenient: "Egress rules of security groups have no effect, nor do network ACLs on the path to a public " +
 			"address.",
 		strict: "A client's security groups must allow the connection to an endpoint or a server. To call a public " +
 			"API, they must allow TCP port 443 to `0.0.0.0/0`.",

@@ -53,7 +53,9 @@ func resourcesOf(v *state.View, api *statev1.Key, stage string) (resources []*ap
 			continue
 		}
 		for _, deployment := range []string{r.GetStage().GetDeploymentId(), r.GetStage().GetCanarySettings().GetDeploymentId()} {
-			key := state.Key{Type: statev1.Type_TYPE_DEPLOYMENT, Account: api.GetAccount(), Region: api.GetRegion(), ID: id + "/" + deployment}
+			key := state.KeyOf(api)
+			key.Type = statev1.Type_TYPE_DEPLOYMENT
+			key.ID = id + "/" + deployment
 			resources = append(resources, v.Get(key).GetDeployment().GetResources()...)
 		}
 	}

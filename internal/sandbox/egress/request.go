@@ -47,7 +47,8 @@ func refusal(kind hostKind, host string) error {
 		return fmt.Errorf("a request to %q was refused, because the API may be real: "+
 			"call a deployed API through postern vpc exec, or permit a real one with --allow-host", host)
 	}
-	return fmt.Errorf("a request to %q was refused, because it is not a download: leave that step out, or permit it with --allow-host", host)
+	return fmt.Errorf("a request to %q was refused, because it is not a download: "+
+		"leave that step out, or permit it with --allow-host", host)
 }
 
 // realKey matches the beginning of an access key that AWS has issued.
