@@ -42,7 +42,7 @@ func (w *alignedJSON) writeValue(v *document.Value) (err error) {
 	switch template := substitutionOf(v); {
 	case template != nil:
 		w.writeString(template, strings.ReplaceAll(template.Text, "${!", "${"))
-		if len(placeholdersIn([]byte(template.Text))) > 0 {
+		if len(PlaceholdersIn([]byte(template.Text))) > 0 {
 			return fmt.Errorf("line %d calls Fn::Sub with values from a CloudFormation template", v.Line)
 		}
 	case v.CallsFunction():

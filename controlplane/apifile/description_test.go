@@ -340,6 +340,10 @@ func TestCompare(t *testing.T) {
 		"a variable in a name": {
 			old: service("", `authorizer: "a-${env:B}"`, ""), changed: service("", `authorizer: "a-${env:B}"`, ""), doubt: "${env:B}",
 		},
+		"a variable in a variable": {
+			old: service("", `authorizer: "${ssm:/${self:service}/a}"`, ""), changed: service("", `authorizer: "${ssm:/${self:service}/a}"`, ""),
+			doubt: "on ${ssm:/${self:service}/a}, which",
+		},
 		"transformed components": {
 			old:     definition("", "components: {'Fn::Transform': a}"),
 			changed: definition("", "components: {'Fn::Transform': a}"),

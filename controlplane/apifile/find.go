@@ -53,6 +53,8 @@ type Attachment struct {
 	Domain     string
 	// describe reads the rest of a file that describes a whole API. It is nil for any other file.
 	describe func() description
+	// root is the whole file if it is a serverless.yml.
+	root *document.Value
 }
 
 // DescribesAPI reports whether the file describes a whole API.

@@ -112,7 +112,7 @@ func (g *gaps) requireValues(location string, v *document.Value) {
 	for _, variable := range anyVariable().FindAllString(text, -1) {
 		isPart := variable != text || stageVariable().MatchString(variable)
 		if !isPart || !commandVariable().MatchString(variable) {
-			g.noteVariable(location, text, variable)
+			g.noteVariable(location, text, g.spellingOf(variable, v.Text))
 		}
 	}
 	if v.Tag == "If" {
@@ -126,6 +126,16 @@ func (g *gaps) requireValues(location string, v *document.Value) {
 	for _, f := range v.Fields {
 		g.requireValues(location, f.Value)
 	}
+}
+
+// spellingOf returns the placeholder in a file's text that has been expanded to a variable. --var needs that spelling.
+func (g *gaps) spellingOf(variable, text string) string {
+	for _, name := range PlaceholdersIn([]byte(text)) {
+		if spelled := "${" + name + "}"; strings.Contains(expanded(g.root, spelled), variable) {
+			return spelled
+		}
+	}
+	return variable
 }
 
 // noteVariable records that a variable hides the value of a compared setting with the given text.

@@ -61,7 +61,7 @@ func findInServerless(root *document.Value) (Policy, error) {
 	if variable := serverlessVariable().Find(w.out); variable != nil {
 		err = fmt.Errorf("the policy has the variable %s; %s", variable, fromServerless)
 	}
-	at := Attachment{Kind: kindsOfAPIs[serverlessEndpointType(root)]}
+	at := Attachment{Kind: kindsOfAPIs[serverlessEndpointType(root)], root: root}
 	if root.Get("provider") != nil || root.Get("endpointType") != nil {
 		at.describe = func() description { return describeServerless(root) }
 	}

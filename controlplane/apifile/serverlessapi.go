@@ -53,7 +53,7 @@ func describeServerless(root *document.Value) description {
 	d := description{
 		gaps:         gapsOf(root, r.settings()),
 		format:       "serverless.yml",
-		remedy:       fromServerless + ", or give the values with --var",
+		remedy:       fromServerless + ", or replace the variable with --var, spelled as in the file with any default",
 		endpointType: serverlessEndpointType(root),
 		isTypeHidden: anyVariable().MatchString(r.text(provider.Get("endpointType"))),
 		isHostHidden: anyVariable().MatchString(r.text(disablesHost)),

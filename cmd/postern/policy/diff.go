@@ -114,6 +114,11 @@ func (c *diffCmd) run(ctx context.Context, in *inputs) error {
 	if err != nil {
 		return err
 	}
+	hidden := in.whyHidden(oldFile, newFile)
+	isHidden := hidden != "" && result.Verdict == diff.Equal
+	if isHidden {
+		result = diff.Result{Verdict: diff.Unknown, Reason: hidden}
+	}
 	answer := newDiffAnswer(result, diff.Subject(old, changed, options), rest)
 	answer.print(g)
 	switch {
@@ -122,6 +127,8 @@ func (c *diffCmd) run(ctx context.Context, in *inputs) error {
 	case len(rest.Access) > 0:
 		cli.Fprintln(g.Stderr, onlyPolicies)
 		return cli.ExitCouldNot
+	case isHidden:
+		return cli.ExitUnknown
 	case result.Verdict != diff.Equal:
 		doc := cmp.Or(old, changed)
 		advise(g, options, result, c.of(doc) != policy.IdentityPolicy && !doc.IsTrust())

@@ -123,12 +123,12 @@ func (c *evalCmd) run(ctx context.Context, in *inputs) error {
 	if err := once(c.Policy, c.Request); err != nil {
 		return err
 	}
-	program, err := c.load(in, c.Policy)
+	program, placeholders, err := c.load(in, c.Policy)
 	if err != nil {
 		return err
 	}
 	if c.Request != "" && !c.stated() {
-		return c.replay(ctx, in, program)
+		return c.replay(ctx, in, program, placeholders)
 	}
 	queries, err := c.queries(in)
 	if err != nil {
@@ -147,7 +147,7 @@ func (c *evalCmd) run(ctx context.Context, in *inputs) error {
 }
 
 // replay evaluates the requests of a file, which may be larger than memory.
-func (c *evalCmd) replay(ctx context.Context, in *inputs, program *policy.Program) error {
+func (c *evalCmd) replay(ctx context.Context, in *inputs, program *policy.Program, placeholders []string) error {
 	g := in.Globals
 	file, closeFile, err := in.open(c.Request)
 	if err != nil {
@@ -159,7 +159,7 @@ func (c *evalCmd) replay(ctx context.Context, in *inputs, program *policy.Progra
 		return fmt.Errorf("%s: %w", c.Request, err)
 	}
 	found := newMistakes(g, c.Request, program.Document())
-	expected := expectations{g: g, file: c.Request}
+	expected := expectations{g: g, file: c.Request, placeholders: placeholders}
 	describe := decisionText(g, program.Document(), found)
 	answer := func(position, line int, q *policy.Query, d policy.Decision) string {
 		if firstLines != nil {

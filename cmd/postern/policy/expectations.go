@@ -10,6 +10,8 @@ import (
 type expectations struct {
 	g    *cli.Globals
 	file string
+	// placeholders lists the placeholders that the policy still contains.
+	placeholders []string
 	// stated counts the requests that have an expectation, and missed counts the requests whose decision differs from it.
 	stated, missed int
 	// denied counts the denied requests that have no expectation.
@@ -40,6 +42,9 @@ func (e *expectations) exit(mustAllow bool, found *mistakes) error {
 		return cli.ExitCouldNot
 	case !mustAllow && e.stated == 0:
 		return nil
+	case e.stated > 0 && len(e.placeholders) > 0:
+		cli.Fprintf(e.g.Stderr, "Inconclusive. The policy is not complete; %s\n", askForValues(e.placeholders))
+		return cli.ExitUnknown
 	}
 	err := found.exit()
 	if err == nil && e.stated > 0 && e.g.Output != "json" {

@@ -59,7 +59,7 @@ func (c *explainCmd) run(ctx context.Context, in *inputs) error {
 	if err != nil {
 		return err
 	}
-	program, err := c.load(in, c.Policy)
+	program, _, err := c.load(in, c.Policy)
 	if err != nil {
 		return err
 	}

@@ -103,21 +103,20 @@ func (f kindFlag) loadSavable(in *inputs, name string) (policyFile, error) {
 	return file, f.savable(name, file)
 }
 
-// load reads and compiles the policy in a file.
-func (f kindFlag) load(in *inputs, name string) (*policy.Program, error) {
+// load reads and compiles the policy in a file. It also returns the placeholders that the policy still contains.
+func (f kindFlag) load(in *inputs, name string) (program *policy.Program, placeholders []string, err error) {
 	file, err := f.loadSavable(in, name)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	compile := policy.Compile
 	if f.of(file.doc) == policy.IdentityPolicy {
 		compile = policy.CompileIdentity
 	}
-	program, err := compile(file.doc)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
+	if program, err = compile(file.doc); err != nil {
+		return nil, nil, fmt.Errorf("%s: %w", name, err)
 	}
-	return program, nil
+	return program, file.Placeholders(), nil
 }
 
 // problemsOf returns the reasons why the cluster would refuse to save a policy.

@@ -1,0 +1,44 @@
+package policy
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/posternhq/postern/cmd/postern/cli"
+)
+
+func TestPlaceholdersHideNoChange(t *testing.T) {
+	const template = `{"Version": "2012-10-17", "Statement": [{"Sid": "A", "Effect": "Allow", "Principal": "*", "Action": "execute-api:Invoke",
+		"Resource": ["execute-api:/*/GET/*", "execute-api:/*/PUT/*"], "Condition": {"ArnEquals": {"aws:PrincipalArn": "${role}"}}}]}`
+	wider := strings.Replace(template, "/GET/", "/*/", 1)
+	reordered := strings.NewReplacer("GET", "PUT", "PUT", "GET", `"A"`, `"B"`, "[{", "{", "}]", "}").Replace(template)
+	ofStrings := strings.Replace(template, "ArnEquals", "StringEquals", 1)
+	const service = `{service: a, custom: {vpce: vpce-1, other: a}, provider: {apiGateway: {resourcePolicy: [{Effect: Allow, Principal: "*",
+		Action: "*", Resource: "*", Condition: {StringEquals: {"aws:SourceVpce": "${self:custom.vpce}"}}}]}}}`
+	for name, c := range map[string]struct {
+		old, changed, variable string
+		want                   error
+	}{
+		"a wider template":      {template, wider, "unused=a", cli.ExitUnknown},
+		"its value":             {template, wider, "role=arn:aws:iam::111122223333:role/a", cli.ExitCouldNot},
+		"a reordered template":  {template, reordered, "unused=a", nil},
+		"a redundant resource":  {ofStrings, strings.Replace(ofStrings, `/PUT/*"`, `/PUT/*", "execute-api:/*/PUT/a"`, 1), "unused=a", nil},
+		"a changed source":      {service, strings.Replace(service, "vpce-1", "vpce-2", 1), "self:custom.vpce=vpce-1", cli.ExitUnknown},
+		"another changed value": {service, strings.Replace(service, "other: a", "other: b", 1), "self:custom.vpce=vpce-1", nil},
+	} {
+		command := diffCmd{Old: writeFile(t, "old", c.old), New: writeFile(t, "new", c.changed), ExitCode: true}
+		command.Var = []string{c.variable}
+		var output strings.Builder
+		if err := command.Run(t.Context(), &cli.Globals{Stdout: &output, Stderr: &output}); !errors.Is(err, c.want) {
+			t.Errorf("%s: got %v, want %v:\n%s", name, err, c.want, &output)
+		}
+	}
+	test := evalCmd{}
+	test.File = writeFile(t, "policy", template)
+	test.Request = writeFile(t, "requests", `{"resource": "arn:aws:execute-api:us-west-2:123456789012:abcde12345/prod/GET/a", "expect": "deny"}`)
+	var output strings.Builder
+	if err := test.Run(t.Context(), &cli.Globals{Stdout: &output, Stderr: &output}); !errors.Is(err, cli.ExitUnknown) {
+		t.Errorf("a test of a template: got %v:\n%s", err, &output)
+	}
+}
