@@ -185,13 +185,20 @@ func (t Threshold) judge(readings []Reading) verdict.Threshold {
 		judged.Result = verdict.Held
 	default:
 		judged.Result = verdict.Deviated
+		if r.isUnfinished && t.isOfLatency() {
+			judged.Observed += becauseOfFailures
+		}
 	}
 	return judged
 }
 
+var becauseOfFailures = fmt.Sprintf(", because a failed request counts as slower than %v", calls.RequestTimeout)
+
+func (t Threshold) isOfLatency() bool { return t.measurement != nil && t.measurement.Quantile > 0 }
+
 func (t Threshold) adviceForLowerBound() string {
-	if t.measurement != nil && t.measurement.Quantile > 0 {
-		return fmt.Sprintf(", because a failed request counts as slower than %v; use a lower limit or percentile", calls.RequestTimeout)
+	if t.isOfLatency() {
+		return becauseOfFailures + "; use a lower limit or percentile"
 	}
 	return ", because the run ended first; add a pause after the fault, or raise --timeout for your program"
 }
