@@ -60,8 +60,8 @@ func (c *Cluster) addFault(ctx context.Context, wanted fault.Fault, isHeld bool)
 // before its client gets the response.
 //
 // FaultHits returns an error if the fault is not active, or if the exact number is unknown. The number is unknown for an outage
-// that drops whole connections, and if an edge has stopped since the fault began. For faults of the kinds `calls` and
-// `function`, the number is also unknown while a node is stopped.
+// that drops whole connections, if the cluster has no leader, and if an edge has stopped since the fault began. For faults of
+// the kinds `calls` and `function`, the number is also unknown while a node is stopped.
 func (c *Cluster) FaultHits(ctx context.Context, text string) (int, error) {
 	wanted, err := fault.Parse(text)
 	if err != nil {

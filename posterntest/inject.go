@@ -35,7 +35,7 @@ type injectedFaults struct {
 // To leave the requests of other tests alone, name the test's own API, or select its requests by a header:
 //
 //	cluster.Inject(t, "api "+api.ID+" status 503 first 2")
-//	cluster.Inject(t, "api all header X-Test="+t.Name()+" slow 2s")
+//	cluster.Inject(t, fmt.Sprintf("api all header %q slow 2s", "X-Test="+t.Name()))
 func (c *Cluster) Inject(t testing.TB, text string) *Fault {
 	t.Helper()
 	f := &Fault{t: t, cluster: c}

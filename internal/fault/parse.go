@@ -142,6 +142,8 @@ func unknownEffect(kind Kind, effect Effect) error {
 		return fmt.Errorf("%w; to throttle requests, use status 429", err)
 	case (effect == Refuse || effect == Cut) && hasStatus:
 		return fmt.Errorf("%w; to break connections, use `backend HOST:PORT %s` or `links clients edges cut`", err, effect)
+	case kind == API && effect == ",":
+		return errors.New("a path or a header that contains a comma needs double quotes, as in header \"X-Test=a,b\"")
 	case kind == API && effect != "":
 		return fmt.Errorf("%w; %s", err, selectorSyntax)
 	case beginsSelector(string(effect)):

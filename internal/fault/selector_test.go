@@ -27,6 +27,7 @@ func TestRefusedSelectors(t *testing.T) {
 		"api shop pets down":                               selectorSyntax,
 		"api shop /pets GET down":                          selectorSyntax,
 		"api shop down /pets":                              selectorSyntax,
+		"api shop header X-Test=a,b down":                  "needs double quotes",
 		"api shop GET":                                     "the effect is missing",
 		"function f /pets down":                            "only an api fault",
 		"api shop /pets?a=1 down":                          "no query",

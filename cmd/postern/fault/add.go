@@ -30,7 +30,7 @@ type addCmd struct {
 func (addCmd) Help() string {
 	return `The fault lasts until you press Ctrl-C, for the time of --for, or while the program after -- runs. The last line then
 counts the fault's hits. The command exits with the program's code. It also fails if the fault has fewer hits than
---min-hits, or has ended early without any hit.
+--min-hits, or has ended early without any hit. Under postern cluster up, it always fails if the program clears the fault.
 
 A second fault with the same target and selector replaces the first. The faults of a backend act together, unless they
 are identical.

@@ -54,6 +54,9 @@ func checkHits(ended supervision.Held, minHits int64) error {
 	switch {
 	case minHits > 0 && !isKnown:
 		return fmt.Errorf("--min-hits %d: the fault's hits are unknown", minHits)
+	case ended.Hits < minHits && ended.HitsIncomplete:
+		return fmt.Errorf("--min-hits %d: only %s could be counted; a process that stops loses its last second of hits",
+			minHits, cli.Counted(int(ended.Hits), "hit"))
 	case ended.Hits < minHits:
 		return fmt.Errorf("--min-hits %d: the fault had %s", minHits, cli.Counted(int(ended.Hits), "hit"))
 	case ended.EndedBy != "" && isKnown && ended.Hits == 0:

@@ -94,6 +94,8 @@ func fixOfHop(h *adminv1.Hop) string {
 		return "Upload the object, or correct the key in the integration's URI."
 	case isFailedLookup(h):
 		return "Clear the faults of the name servers, or correct the records and Resolver rules of the name."
+	case h.GetKind() == hopkind.Edge && len(h.GetFaults()) > 0:
+		return fixes[hopkind.Outage]
 	}
 	return fixes[h.GetKind()]
 }
