@@ -114,7 +114,7 @@ type Run struct {
 	inconclusive bool
 	// postponed is true if a check has skipped the probe, because its period had not begun.
 	postponed bool
-	// isLowerBound is true if the requests that the probe measures have not recovered.
+	// isLowerBound is true if the measured requests have not recovered, or if a percentile falls on failed requests.
 	isLowerBound bool
 	// postern is the activity's provider, if its type is "postern".
 	postern *experiment.Postern
@@ -165,7 +165,7 @@ func (r *Run) FailedToRun() bool { return r.failedToRun }
 // IsPostponed reports whether a check has skipped the probe, because its period had not begun.
 func (r *Run) IsPostponed() bool { return r.postponed }
 
-// IsLowerBound reports whether a probe has stopped waiting for a recovery.
+// IsLowerBound reports whether the true value may be higher than the probe's result.
 func (r *Run) IsLowerBound() bool { return r.isLowerBound }
 
 // IsDry reports whether the activity was skipped because the experiment marks it as dry.

@@ -192,7 +192,7 @@ func (t Threshold) judge(readings []Reading) verdict.Threshold {
 	return judged
 }
 
-var becauseOfFailures = fmt.Sprintf(", because a failed request counts as slower than %v", calls.RequestTimeout)
+var becauseOfFailures = ", because " + verdict.FailuresCountAsSlow
 
 func (t Threshold) isOfLatency() bool { return t.measurement != nil && t.measurement.Quantile > 0 }
 

@@ -16,6 +16,9 @@ import (
 // maxQuotedRunes limits the length of quoted output. The journal contains the full text.
 const maxQuotedRunes = 160
 
+// FailuresCountAsSlow explains a percentile that falls on failed requests.
+var FailuresCountAsSlow = fmt.Sprintf("a failed request counts as slower than %v", calls.RequestTimeout)
+
 // DescribeObserved describes the result of an activity, and its tolerance if that was not met.
 func DescribeObserved(r *runner.Run) string {
 	tolerance := r.Tolerance()
@@ -39,6 +42,9 @@ func DescribeObserved(r *runner.Run) string {
 		text = formatOutput(r.Output, tolerance)
 	}
 	if r.ToleranceMet != nil && !*r.ToleranceMet && tolerance != nil {
+		if r.IsLowerBound() && r.PosternProvider().Quantile > 0 {
+			text += " (" + FailuresCountAsSlow + ")"
+		}
 		text += contrast + DescribeExpected(r)
 	}
 	return text

@@ -30,6 +30,10 @@ func TestResultsOfProbes(t *testing.T) {
 			method: after(gauge("a", "latency: writes max").tolerating("{type: range, range: [0, 9]}")), latency: 2 * time.Second, code: 1,
 			says: "a is deviated: the highest latency of the writes was 2.0 |  s, but the tolerance is 0 to 9 ms",
 		},
+		"a latency of failed requests": {
+			method: after(gauge("a", "latency: writes p99, period: during").tolerating("[0, 9]")), errorsDuring: 40, code: 1,
+			says: "(a failed request counts as slower than 5s), but the tolerance is 0 to 9 ms",
+		},
 		"a recovery": {
 			method: after(gauge("a", "recovery: own").tolerating("[0, 900]")), says: "normal 0 ms after the start of",
 		},

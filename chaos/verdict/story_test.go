@@ -203,11 +203,12 @@ func (c storyCluster) InjectFault(ctx context.Context, f fault.Fault, lasts time
 }
 
 func (c storyCluster) CallStats(_ string, w calls.Window) (stats calls.Stats) {
-	for range 100 {
-		stats.Add(history.Line{Outcome: history.OK, Return: c.story.latency.Microseconds()})
-	}
-	if w.IsFaulty {
-		stats.Failed = c.story.errorsDuring
+	for i := range 100 {
+		line := history.Line{Outcome: history.OK, Return: c.story.latency.Microseconds()}
+		if w.IsFaulty && i < c.story.errorsDuring {
+			line.Outcome = history.Failed
+		}
+		stats.Add(line)
 	}
 	return stats
 }
