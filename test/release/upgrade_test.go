@@ -207,6 +207,8 @@ func upgrade(t *testing.T, commit string, smoothly bool) {
 	if r, err := c.Command(ctx, "admin", "account", "create", "team-a"); err != nil || r.Exit != 0 {
 		t.Fatalf("%+v, %v", r, err)
 	}
+	// The status has additional members while a place is behind, so both releases must see a converged cluster.
+	run(t, ".", current, "wait", "--latest", "--timeout", "1m", "--api", "http://"+c.Nodes[0].API)
 	commands := []string{
 		"status", "wait --latest", "dns clock", "dns explain " + api.Name,
 		"admin peers", "admin places", "admin account list", "admin audit",
