@@ -125,7 +125,6 @@ type Host struct {
 	reserved int
 	// lacksFiles is true if the last attempt to start another process has failed because too few file descriptors were left.
 	lacksFiles bool
-	cpu        cpuChecks
 	// notedLimit is the time of the last log line about the limit on the processes.
 	notedLimit time.Time
 	idle       []*process

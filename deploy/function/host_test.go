@@ -38,7 +38,6 @@ type order struct {
 	Size   int             // answer with so many bytes
 	Print  string          // without a line end
 	Until  string          // answer when this file exists
-	Spin   string          // compute until this file exists, before anything else
 }
 
 func handle() {
@@ -58,11 +57,6 @@ func handle() {
 		var o order
 		_ = json.NewDecoder(next.Body).Decode(&o)
 		id := next.Header.Get("Lambda-Runtime-Aws-Request-Id")
-		for o.Spin != "" {
-			if _, err := os.Stat(o.Spin); err == nil {
-				break
-			}
-		}
 		fmt.Print(o.Print)
 		answer, where := string(o.Answer), "/response"
 		switch {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
-	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -12,11 +11,9 @@ import (
 	"github.com/posternhq/postern/internal/requestclass"
 )
 
-// As on Lambda, a function gets a process for each concurrent call. Four rules keep one machine usable:
+// As on Lambda, a function gets a process for each concurrent call. Three rules keep one machine usable:
 //
 //   - Processes start a few at a time, so a burst of short calls is over before it has started many.
-//   - No further process starts while the function's handlers keep all cores busy. Each call would only take longer, and
-//     that time would count against the function's timeout.
 //   - A function has a limit, beyond which calls wait.
 //   - All functions together get only a share of the open files, which the edges in the same process need too.
 
@@ -30,11 +27,6 @@ const (
 	// filesPerProcess counts the listener and the connection of the Runtime API, the pipe of the output, and the descriptors that
 	// watch the process and intercept its connections.
 	filesPerProcess = 7
-	// cpuCheckInterval is how often a function with waiting events checks whether its handlers keep all cores busy.
-	cpuCheckInterval = 50 * time.Millisecond
-	// cpuMemory is how long one such observation holds. Handlers that share the cores finish together, and so are all idle for
-	// a moment.
-	cpuMemory = 400 * time.Millisecond
 	// noteInterval is how often the log says that events wait for the limit on the processes.
 	noteInterval = time.Minute
 )
@@ -64,11 +56,9 @@ func (h *Host) SetConcurrency(reserved int) {
 // limit returns how many processes the function may have now, and the setting that decides that. h.mu is held.
 func (h *Host) limit() (processes int, setting requestclass.FunctionLimit) {
 	processes = cmp.Or(h.reserved, h.cfg.Concurrency)
-	switch mayGrow := len(h.running) >= assuredProcesses && len(h.running) < processes; {
-	case mayGrow && h.lacksFiles:
+	switch {
+	case h.lacksFiles && len(h.running) >= assuredProcesses && len(h.running) < processes:
 		return len(h.running), requestclass.LimitOfFiles
-	case mayGrow && time.Since(h.cpu.saturated) < cpuMemory:
-		return len(h.running), requestclass.LimitOfCPU
 	case h.reserved > 0:
 		return processes, requestclass.LimitReserved
 	}
@@ -79,48 +69,10 @@ func (h *Host) limit() (processes int, setting requestclass.FunctionLimit) {
 func (h *Host) startNeededProcesses() {
 	concurrency := cmp.Or(h.reserved, h.cfg.Concurrency)
 	for starting := h.countStarting(); starting < h.queue.Len() && len(h.running) < concurrency && !h.closed; starting++ {
-		if len(h.running) >= assuredProcesses && (starting >= maxStarting || !h.hasSpareCPU()) || !h.startProcess() {
+		if len(h.running) >= assuredProcesses && starting >= maxStarting || !h.startProcess() {
 			return
 		}
 	}
-}
-
-// cpuChecks holds the times at which a function has checked whether its handlers keep all cores busy.
-type cpuChecks struct {
-	// first is the start of the current series of checks, and saturated is the last check that found no spare CPU.
-	first, last, saturated time.Time
-}
-
-// hasSpareCPU reports whether several recent checks have all found fewer than two computing handlers for each core. After each
-// check, it arranges another attempt to start processes. h.mu is held.
-func (h *Host) hasSpareCPU() bool {
-	now := time.Now()
-	// A late timer on a busy machine must not restart the series, or no process would ever start.
-	if now.Sub(h.cpu.last) > 5*cpuMemory {
-		h.cpu.first = now
-	}
-	if now.Sub(h.cpu.last) >= cpuCheckInterval {
-		h.cpu.last = now
-		if h.countComputing() >= 2*runtime.GOMAXPROCS(0) {
-			h.cpu.saturated = now
-		}
-		time.AfterFunc(cpuCheckInterval, func() {
-			h.mu.Lock()
-			defer h.mu.Unlock()
-			h.startNeededProcesses()
-		})
-	}
-	return h.cpu.last.Sub(h.cpu.first) >= 2*cpuCheckInterval && now.Sub(h.cpu.saturated) >= cpuMemory
-}
-
-// countComputing returns the number of handlers that are running, or are waiting for a CPU. h.mu is held.
-func (h *Host) countComputing() (computing int) {
-	for p := range h.running {
-		if p.initialized && isComputing(p.cmd.Process.Pid) {
-			computing++
-		}
-	}
-	return computing
 }
 
 // claimFiles reserves the file descriptors of a new process. ok is false if too few are left, and the function already has

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"time"
 )
@@ -40,14 +39,4 @@ func workOf(pid int) *Work {
 		total.childTicks += ticks
 	}
 	return &total
-}
-
-// isComputing reports whether a thread of a process is running, or is waiting for a CPU.
-func isComputing(pid int) bool {
-	threads, _ := filepath.Glob("/proc/" + strconv.Itoa(pid) + "/task/*/stat")
-	return slices.ContainsFunc(threads, func(path string) bool {
-		// A thread may have exited in the meantime. Its state follows its name, which is in parentheses.
-		stat, _ := os.ReadFile(path)
-		return bytes.HasPrefix(stat[bytes.LastIndexByte(stat, ')')+1:], []byte(" R"))
-	})
 }

@@ -4,6 +4,3 @@ package function
 
 // workOf returns nil, because this system does not tell how long a process has waited for a CPU.
 func workOf(int) *Work { return nil }
-
-// isComputing returns false, because this system does not tell whether a process is running.
-func isComputing(int) bool { return false }

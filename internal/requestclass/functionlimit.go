@@ -10,7 +10,6 @@ const (
 	LimitOfServe   FunctionLimit = "serve"
 	LimitReserved  FunctionLimit = "reserved"
 	LimitOfFiles   FunctionLimit = "files"
-	LimitOfCPU     FunctionLimit = "cpu"
 )
 
 // FunctionLimitHeader is set in a response of the Invoke API if any calls had to wait for a process during that invocation. Its
@@ -23,7 +22,6 @@ var functionSettings = map[FunctionLimit]string{
 	LimitOfServe:   "--concurrency of postern function serve",
 	LimitReserved:  "its reserved concurrency, with aws lambda put-function-concurrency",
 	LimitOfFiles:   "the limit on open files (ulimit -Hn), which all functions share",
-	LimitOfCPU:     "the number of CPU cores, which the function keeps busy",
 }
 
 // ParseFunctionLimit returns the limit with a name, or "" for an unknown name.
