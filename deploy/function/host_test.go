@@ -38,6 +38,7 @@ type order struct {
 	Size   int             // answer with so many bytes
 	Print  string          // without a line end
 	Until  string          // answer when this file exists
+	Steps  []step          // do this before answering
 }
 
 func handle() {
@@ -58,6 +59,9 @@ func handle() {
 		_ = json.NewDecoder(next.Body).Decode(&o)
 		id := next.Header.Get("Lambda-Runtime-Aws-Request-Id")
 		fmt.Print(o.Print)
+		for _, s := range o.Steps {
+			s.run()
+		}
 		answer, where := string(o.Answer), "/response"
 		switch {
 		case o.Exit != 0:

@@ -7,10 +7,12 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/posternhq/postern/internal/fairshare"
 	"github.com/posternhq/postern/internal/requestclass"
@@ -163,5 +165,57 @@ func TestResponseNamesTheLimitForWhichCallsHaveWaited(t *testing.T) {
 		if later := <-limits; waited != string(want) || later != "" {
 			t.Errorf("got the limits %q and %q, want %q and none", waited, later, want)
 		}
+	}
+}
+
+// lastLimit returns the limit for which calls have last waited.
+func lastLimit() requestclass.FunctionLimit {
+	if last := lastWait.Load(); last != nil {
+		return last.limit
+	}
+	return ""
+}
+
+// withoutMeasurements makes the system behave like macOS.
+func withoutMeasurements(t *testing.T) {
+	usual := measuresCores
+	t.Cleanup(func() { measuresCores = usual })
+	measuresCores = func() bool { return false }
+	lastWait.Store(nil)
+}
+
+func TestInitializationsThatWaitDoNotHoldBackOthers(t *testing.T) {
+	needMeasurements(t)
+	const calls = 3 * assuredProcesses
+	_, h := serve(t, func(c *Config) { c.Env = []string{"START_AFTER=" + string(newGate(t))} })
+	newGate(t).hold(t, h, calls)
+	poll.Until(t, "each call has a process that initializes", func() bool {
+		_, starting, _ := h.counts()
+		return starting == calls
+	})
+}
+
+func TestHeldBackStartsAreReportedWithoutMeasurements(t *testing.T) {
+	withoutMeasurements(t)
+	_, h := serve(t, func(c *Config) { c.Env = []string{"START_AFTER=" + string(newGate(t))} })
+	newGate(t).hold(t, h, 2*assuredProcesses)
+	poll.Until(t, "the waits are reported", func() bool { return lastLimit() == requestclass.LimitUnmeasured })
+	if processes, _, _ := h.counts(); processes != assuredProcesses {
+		t.Errorf("%d processes initialize at once", processes)
+	}
+}
+
+func TestFunctionThatComputesKeepsItsProcessesAndReportsTheWaits(t *testing.T) {
+	needMeasurements(t)
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	lastWait.Store(nil)
+	_, h := serve(t, nil)
+	payload, _ := json.Marshal(order{Steps: []step{{Compute: time.Hour, Threads: 1}}})
+	for range DefaultConcurrency {
+		go func() { _, _ = h.Invoke(t.Context(), Call{Payload: payload}) }()
+	}
+	poll.Until(t, "the waits are reported", func() bool { return lastLimit() == requestclass.LimitOfCores })
+	if processes, _, _ := h.counts(); processes > 2*assuredProcesses {
+		t.Errorf("the function has %d processes", processes)
 	}
 }
