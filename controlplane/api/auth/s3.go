@@ -69,6 +69,10 @@ func s3RequestOf(method string, req proto.Message) *serviceaccess.S3Request {
 		}
 	case *s3v1.CreateMultipartUploadRequest:
 		stored = r.GetHeaders()
+	case *s3v1.ListObjectsRequest:
+		if r.GetVersions() {
+			called.Operation = "ListObjectVersions"
+		}
 	case *s3v1.DeleteObjectsRequest:
 		called.Deletions = deletionsOf(r)
 	}

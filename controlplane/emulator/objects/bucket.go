@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/emulator/s3"
 	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
 )
 
@@ -114,17 +115,23 @@ const maxKeys = 1000
 type listed struct {
 	Key          string
 	VersionID    string `xml:"VersionId,omitempty"`
-	IsLatest     bool   `xml:",omitempty"`
+	IsLatest     *bool  `xml:",omitempty"`
 	LastModified string
 	ETag         string
 	Size         int64
 	StorageClass string
 }
 
+type listedMarker struct {
+	Key          string
+	VersionID    string `xml:"VersionId"`
+	IsLatest     bool
+	LastModified string
+}
+
 type prefix struct{ Prefix string }
 
-// listResult is the XML response to ListObjects, ListObjectsV2 and ListObjectVersions. Postern stores only
-// one version of each object.
+// listResult is the XML response to ListObjects, ListObjectsV2 and ListObjectVersions.
 type listResult struct {
 	XMLName               xml.Name
 	Name                  string
@@ -140,6 +147,7 @@ type listResult struct {
 	NextVersionIDMarker   string `xml:"NextVersionIdMarker,omitempty"`
 	Contents              []listed
 	Version               []listed
+	DeleteMarker          []listedMarker
 	CommonPrefixes        []prefix
 }
 
@@ -157,6 +165,9 @@ func (c *call) listObjects() error {
 		return apierr.New(apierr.KindInvalid, "InvalidArgument", "The continuation token provided is incorrect")
 	}
 	req.After = cmp.Or(string(token), c.query.Get("start-after"), c.query.Get("marker"), c.query.Get("key-marker"))
+	versions := c.query.Has("versions")
+	req.Versions = versions
+	req.AfterVersionId = c.query.Get("version-id-marker")
 	answer, err := c.s3.ListObjects(c.ctx, req)
 	if err != nil {
 		return err
@@ -175,7 +186,6 @@ func (c *call) listObjects() error {
 		KeyCount:     len(answer.GetEntries()),
 		IsTruncated:  answer.GetMore(),
 	}
-	versions := c.query.Has("versions")
 	for _, e := range answer.GetEntries() {
 		if e.GetObject() == nil {
 			result.CommonPrefixes = append(result.CommonPrefixes, prefix{encode(e.GetName())})
@@ -188,18 +198,24 @@ func (c *call) listObjects() error {
 			Size:         e.GetObject().GetSize(),
 			StorageClass: "STANDARD",
 		}
-		if versions {
-			one.VersionID, one.IsLatest = cmp.Or(e.GetObject().GetVersionId(), "null"), true
+		switch id := s3.VersionID(e.GetObject()); {
+		case e.GetObject().GetIsDeleteMarker():
+			result.DeleteMarker = append(result.DeleteMarker, listedMarker{one.Key, id, !e.GetIsSuperseded(), one.LastModified})
+		case versions:
+			one.VersionID = id
+			one.IsLatest = new(!e.GetIsSuperseded())
 			result.Version = append(result.Version, one)
-		} else {
+		default:
 			result.Contents = append(result.Contents, one)
 		}
 	}
 	if answer.GetMore() && len(answer.GetEntries()) > 0 {
-		last := answer.GetEntries()[len(answer.GetEntries())-1].GetName()
+		entry := answer.GetEntries()[len(answer.GetEntries())-1]
+		last := entry.GetName()
 		switch {
 		case versions:
-			result.NextKeyMarker, result.NextVersionIDMarker = encode(last), "null"
+			result.NextKeyMarker = encode(last)
+			result.NextVersionIDMarker = s3.VersionID(entry.GetObject())
 		case c.query.Get("list-type") == "2":
 			result.NextContinuationToken = base64.URLEncoding.EncodeToString([]byte(last))
 		default:

@@ -35,6 +35,9 @@ func (c *call) copyObject() error {
 	if err != nil {
 		return err
 	}
+	if id := object.GetVersionId(); id != "" {
+		c.w.Header().Set("X-Amz-Copy-Source-Version-Id", id)
+	}
 	object.Headers = c.headersOfCopy(object.GetHeaders())
 	if object, err = c.put(object, condition); err != nil {
 		return err

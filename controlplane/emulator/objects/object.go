@@ -79,8 +79,7 @@ func (c *call) put(object *s3v1.Object, condition *s3v1.Precondition) (*s3v1.Obj
 	return answer.GetObject(), err
 }
 
-// get returns the object that the request names. If the request names a version, the object must have that
-// version.
+// get returns the object that the request names.
 func (c *call) get() (*s3v1.Object, error) {
 	answer, err := c.s3.GetObject(c.ctx, &s3v1.GetObjectRequest{Bucket: c.bucket, Key: c.key, VersionId: c.query.Get("versionId")})
 	c.tellVersion(answer.GetObject())

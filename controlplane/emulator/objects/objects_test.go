@@ -181,7 +181,7 @@ func TestSettings(t *testing.T) {
 	l.do("GET", "http://localhost/one?website", "", "NoSuchWebsiteConfiguration")
 }
 
-// With versioning, different content gets a different version, and only the newest version is stored.
+// With versioning, each write gets a new version, and a deletion leaves a marker.
 // Setting tags changes nothing else.
 func TestVersionsAndTags(t *testing.T) {
 	l := newLab(t)
@@ -193,8 +193,18 @@ func TestVersionsAndTags(t *testing.T) {
 	}
 	l.do("PUT", "http://localhost/one?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>", "OK")
 	old, newest := put("old"), put("new")
-	l.do("GET", file+"?versionId="+old, "", "NoSuchVersion")
-	l.do("DELETE", file+"?versionId="+old, "", "No Content")
+	marker := l.do("DELETE", file, "", "No Content").Header().Get("X-Amz-Version-Id")
+	l.do("GET", file, "", "NoSuchKey")
+	if got := l.do("GET", "http://localhost/one?versions", "", "OK").Body.String(); !strings.Contains(got, "<DeleteMarker><Key>file</Key><VersionId>"+marker) {
+		t.Errorf("the versions are %s", got)
+	}
+	if got := l.do("GET", file+"?versionId="+old, "", "OK").Body.String(); got != "old" {
+		t.Errorf("the old version is %s", got)
+	}
+	for _, id := range []string{marker, old, "null"} {
+		l.do("DELETE", file+"?versionId="+id, "", "No Content")
+		l.do("GET", file+"?versionId="+id, "", "NoSuchVersion")
+	}
 	const tags = "<Tagging><TagSet><Tag><Key>a b</Key><Value>c&amp;d</Value></Tag></TagSet></Tagging>"
 	l.do("PUT", file+"?tagging", tags, "OK")
 	for target, want := range map[string]string{file + "?tagging": tags, file + "?versionId=" + newest: "new", "http://localhost/one?versions": "<VersionId>" + newest} {

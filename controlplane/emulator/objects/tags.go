@@ -52,7 +52,9 @@ func (c *call) putTags() error {
 	}
 	_, err := c.get()
 	if err == nil {
-		_, err = c.s3.PutObject(c.ctx, &s3v1.PutObjectRequest{Bucket: c.bucket, Key: c.key, Tags: new(tags.Encode())})
+		_, err = c.s3.PutObject(c.ctx, &s3v1.PutObjectRequest{
+			Bucket: c.bucket, Key: c.key, VersionId: c.query.Get("versionId"), Tags: new(tags.Encode()),
+		})
 	}
 	if err == nil {
 		c.write(status, nil)

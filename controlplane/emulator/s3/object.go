@@ -1,12 +1,16 @@
 package s3
 
 import (
-	"cmp"
 	"context"
+	"iter"
+	"maps"
+	"math"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
@@ -22,29 +26,31 @@ func (s *server) GetObject(ctx context.Context, req *s3v1.GetObjectRequest) (*s3
 	if err != nil {
 		return nil, err
 	}
-	r := v.Get(objectKey(req.GetBucket(), req.GetKey()))
-	if r == nil {
-		return nil, ErrNoSuchKey
+	if req.GetVersionId() == "" {
+		r := v.Get(objectKey(req.GetBucket(), req.GetKey()))
+		if r == nil {
+			return nil, ErrNoSuchKey
+		}
+		return &s3v1.GetObjectResponse{Object: r.GetObject()}, nil
 	}
-	if !isVersion(r, req.GetVersionId()) {
-		return nil, notFound("NoSuchVersion", "The specified version does not exist: Postern keeps only the newest one.")
+	for one := range versionsOf(v, req.GetBucket(), req.GetKey()) {
+		switch {
+		case VersionID(one.object) != req.GetVersionId():
+		case one.object.GetIsDeleteMarker():
+			return nil, apierr.New(apierr.KindInvalid, "MethodNotAllowed", "The specified method is not allowed against this resource.")
+		default:
+			return &s3v1.GetObjectResponse{Object: one.object}, nil
+		}
 	}
-	return &s3v1.GetObjectResponse{Object: r.GetObject()}, nil
-}
-
-// isVersion reports whether an object has the version id. An empty id matches any version.
-func isVersion(r *statev1.Record, id string) bool {
-	return id == "" || id == cmp.Or(r.GetObject().GetVersionId(), "null")
+	return nil, notFound("NoSuchVersion", "The specified version does not exist.")
 }
 
 func (s *server) PutObject(ctx context.Context, req *s3v1.PutObjectRequest) (*s3v1.PutObjectResponse, error) {
 	return service.Change(ctx, s.cfg, req, service.WithRecord(find, req.GetBucket(), func(
 		v *state.View, _ service.Caller, bucket *statev1.Record,
 	) (*service.Decision[*s3v1.PutObjectResponse], error) {
-		if r := v.Get(objectKey(req.GetBucket(), req.GetKey())); r != nil && req.Tags != nil {
-			object := proto.CloneOf(r.GetObject())
-			proto.Merge(object, &s3v1.Object{Headers: map[string]string{TagsHeader: req.GetTags()}})
-			return service.NewDecision(service.ReplaceTxn(r, object), &s3v1.PutObjectResponse{Object: object}), nil
+		if req.Tags != nil {
+			return tagObject(v, bucket, req)
 		}
 		if err := checkPrecondition(req.GetPrecondition(), v.Get(objectKey(req.GetBucket(), req.GetKey()))); err != nil {
 			return nil, err
@@ -58,22 +64,54 @@ func (s *server) PutObject(ctx context.Context, req *s3v1.PutObjectRequest) (*s3
 		}
 		object := proto.CloneOf(req.GetObject())
 		object.Headers = headers
-		object = s.put(txn, bucket.GetBucket(), req.GetKey(), object)
+		object = s.put(v, txn, bucket.GetBucket(), req.GetKey(), object)
 		return service.NewDecision(txn, &s3v1.PutObjectResponse{Object: object}), nil
 	}))
 }
 
-// put adds an object to a transaction, with the current time as its modification time.
-func (s *server) put(txn *statev1.Txn, bucket *s3v1.Bucket, key string, object *s3v1.Object) *s3v1.Object {
-	object = proto.CloneOf(object)
-	object.ModifiedMs, object.VersionId = s.cfg.Now().UnixMilli(), ""
-	if strings.Contains(bucket.GetSettings()["BucketVersioning"], ">Enabled<") {
-		// Use the ETag as the version ID, so that the ID changes with the content. Terraform relies on that
-		// change to detect new function code.
-		object.VersionId = object.GetEtag()
+func tagObject(v *state.View, bucket *statev1.Record, req *s3v1.PutObjectRequest) (*service.Decision[*s3v1.PutObjectResponse], error) {
+	h := loadHistory(v, bucket.GetBucket(), req.GetKey(), math.MaxInt)
+	i := h.find(req.GetVersionId())
+	if i < 0 {
+		return nil, ErrNoSuchKey
 	}
-	txn.Puts = append(txn.Puts, state.NewRecord(objectKey(bucket.GetName(), key), object))
+	object := proto.CloneOf(h.versions[i].object)
+	proto.Merge(object, &s3v1.Object{Headers: map[string]string{TagsHeader: req.GetTags()}})
+	h.versions[i].object = object
+	txn := within(bucket)
+	h.save(txn)
+	return service.NewDecision(txn, &s3v1.PutObjectResponse{Object: object}), nil
+}
+
+// put adds an object to a transaction, as the newest version of its key.
+func (s *server) put(v *state.View, txn *statev1.Txn, bucket *s3v1.Bucket, key string, object *s3v1.Object) *s3v1.Object {
+	needed := math.MaxInt
+	if isEnabled, _ := versioningOf(bucket); isEnabled {
+		// A new ID replaces no version, so only the newest one can change.
+		needed = 1
+	}
+	h := loadHistory(v, bucket, key, needed)
+	object = proto.CloneOf(object)
+	object.IsDeleteMarker = false
+	s.addVersion(h, object)
+	h.save(txn)
 	return object
+}
+
+// deleteVersion deletes a version for good. Without an ID, it deletes the current object, or hides it behind a delete marker if the
+// bucket has versioning. It returns the ID of the marker that it has created or deleted, or "".
+func (s *server) deleteVersion(h *history, id string) (markerID string) {
+	var affected *s3v1.Object
+	if isEnabled, isSuspended := versioningOf(h.bucket); id == "" && (isEnabled || isSuspended) {
+		affected = &s3v1.Object{IsDeleteMarker: true}
+		s.addVersion(h, affected)
+	} else {
+		affected = h.remove(id)
+	}
+	if !affected.GetIsDeleteMarker() {
+		return ""
+	}
+	return VersionID(affected)
 }
 
 func (s *server) DeleteObjects(ctx context.Context, req *s3v1.DeleteObjectsRequest) (*s3v1.DeleteObjectsResponse, error) {
@@ -81,7 +119,9 @@ func (s *server) DeleteObjects(ctx context.Context, req *s3v1.DeleteObjectsReque
 		v *state.View, _ service.Caller, bucket *statev1.Record,
 	) (*service.Decision[*s3v1.DeleteObjectsResponse], error) {
 		txn := within(bucket)
-		answer := &s3v1.DeleteObjectsResponse{}
+		answer := &s3v1.DeleteObjectsResponse{MarkerIds: make([]string, len(req.GetKeys()))}
+		// A request may name several versions of one key.
+		histories := map[string]*history{}
 		for i, key := range req.GetKeys() {
 			r, version := v.Get(objectKey(req.GetBucket(), key)), ""
 			if i < len(req.GetVersionIds()) {
@@ -93,13 +133,15 @@ func (s *server) DeleteObjects(ctx context.Context, req *s3v1.DeleteObjectsReque
 					continue
 				}
 			}
-			// Only the latest version of an object is stored, so a request to delete an older version has
-			// nothing to do.
-			if r != nil && isVersion(r, version) {
-				txn.Deletes = append(txn.Deletes, r.GetKey())
+			if histories[key] == nil {
+				histories[key] = loadHistory(v, bucket.GetBucket(), key, math.MaxInt)
 			}
+			answer.MarkerIds[i] = s.deleteVersion(histories[key], version)
 		}
-		if len(txn.Deletes) == 0 {
+		for _, key := range slices.Sorted(maps.Keys(histories)) {
+			histories[key].save(txn)
+		}
+		if len(txn.Deletes) == 0 && len(txn.Puts) == len(within(bucket).Puts) {
 			// Deleting objects that do not exist succeeds.
 			txn = nil
 		}
@@ -115,18 +157,18 @@ func (s *server) ListObjects(ctx context.Context, req *s3v1.ListObjectsRequest) 
 	answer := &s3v1.ListObjectsResponse{}
 	// folder is the last common prefix returned. Further keys with that prefix are skipped.
 	folder := ""
-	for r := range v.List(statev1.Type_TYPE_OBJECT, "", "", req.GetBucket()+"/"+req.GetPrefix()) {
-		key := strings.TrimPrefix(r.GetKey().GetId(), req.GetBucket()+"/")
-		e := &s3v1.Entry{Name: key, Object: r.GetObject()}
+	entries := currentEntries
+	if req.GetVersions() {
+		entries = versionEntries
+	}
+	for e := range entries(v, req) {
+		key := e.GetName()
 		if i := strings.Index(key[len(req.GetPrefix()):], req.GetDelimiter()); req.GetDelimiter() != "" && i >= 0 {
 			e = &s3v1.Entry{Name: key[:len(req.GetPrefix())+i+len(req.GetDelimiter())]}
-			if e.GetName() == folder {
+			if e.GetName() == folder || e.GetName() <= req.GetAfter() {
 				continue
 			}
 			folder = e.GetName()
-		}
-		if e.GetName() <= req.GetAfter() {
-			continue
 		}
 		if len(answer.GetEntries()) == int(req.GetMax()) {
 			answer.More = true
@@ -135,4 +177,16 @@ func (s *server) ListObjects(ctx context.Context, req *s3v1.ListObjectsRequest) 
 		answer.Entries = append(answer.Entries, e)
 	}
 	return answer, nil
+}
+
+// currentEntries returns the objects in a bucket whose keys have the request's prefix and follow its marker, sorted by key.
+func currentEntries(v *state.View, req *s3v1.ListObjectsRequest) iter.Seq[*s3v1.Entry] {
+	return func(yield func(*s3v1.Entry) bool) {
+		for r := range v.List(statev1.Type_TYPE_OBJECT, "", "", req.GetBucket()+"/"+req.GetPrefix()) {
+			key := strings.TrimPrefix(r.GetKey().GetId(), req.GetBucket()+"/")
+			if key > req.GetAfter() && !yield(&s3v1.Entry{Name: key, Object: r.GetObject()}) {
+				return
+			}
+		}
+	}
 }

@@ -2,7 +2,8 @@
 // The package objects stores the content of objects and serves AWS's protocol.
 //
 // Only identities of a bucket's own account can use the bucket. Its settings are stored and returned, but
-// only its policy has an effect (see package serviceaccess). The server is safe for concurrent use.
+// only its versioning and its policy have an effect (see package serviceaccess).
+// The server is safe for concurrent use.
 package s3
 
 import (
@@ -109,6 +110,10 @@ func (s *server) DeleteBucket(ctx context.Context, req *s3v1.DeleteBucketRequest
 		for range v.List(statev1.Type_TYPE_OBJECT, "", "", req.GetBucket()+"/") {
 			return nil, apierr.FailedPrecondition(apierr.New(apierr.KindExists, "BucketNotEmpty",
 				"The bucket you tried to delete is not empty"))
+		}
+		if v.HasAny(statev1.Type_TYPE_OBJECT, "", "", archivePrefix(req.GetBucket())) {
+			return nil, apierr.FailedPrecondition(apierr.New(apierr.KindExists, "BucketNotEmpty",
+				"The bucket you tried to delete is not empty. You must delete all versions in the bucket."))
 		}
 		txn := service.DeleteTxn(r)
 		for upload := range v.List(statev1.Type_TYPE_UPLOAD, "", "", req.GetBucket()+"/") {

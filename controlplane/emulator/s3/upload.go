@@ -121,7 +121,7 @@ func (s *server) CompleteMultipartUpload(
 		txn := within(bucket)
 		txn.Guards = append(txn.Guards, service.GuardUnchanged(r))
 		txn.Deletes = []*statev1.Key{r.GetKey()}
-		whole = s.put(txn, bucket.GetBucket(), req.GetKey(), whole)
+		whole = s.put(v, txn, bucket.GetBucket(), req.GetKey(), whole)
 		return service.NewDecision(txn, &s3v1.CompleteMultipartUploadResponse{Object: whole}), nil
 	})
 }

@@ -18,7 +18,7 @@ var s3 = Service{
 	Package: "s3",
 	Effective: Fields{
 		Requests: `bucket document headers id key keys object object_ownership part parts precondition preconditions setting
-			tag_keys tags upload_id version_ids`,
+			tag_keys tags upload_id version_id version_ids`,
 		BucketSettings: "BucketOwnershipControls BucketPolicy BucketTagging BucketVersioning",
 		Headers: `cache-control content-disposition content-encoding content-language content-length content-md5 content-type
 			expires if-match if-none-match x-amz-checksum-crc32 x-amz-checksum-crc32c x-amz-checksum-crc64nvme
@@ -29,7 +29,7 @@ var s3 = Service{
 
 		"ChosenPart":   "etag number",
 		"Content":      "sha256 size",
-		"Object":       "contents etag headers modified_ms size version_id",
+		"Object":       "contents etag headers is_delete_marker modified_ms size version_id",
 		"Part":         "number object",
 		"Precondition": "absent etag",
 		"Tag":          "key value",
@@ -85,11 +85,12 @@ var s3 = Service{
 			Used: when(allowsACLs),
 		},
 		{
-			Name: "BucketVersioning",
-			Consequence: "only the newest version of an object is stored, a deletion leaves neither a version nor a delete marker, " +
-				"and MFA Delete asks for no code",
-			Fields: Fields{BucketSettings: "BucketVersioning"},
-			Used:   when(func(b *s3v1.Bucket) bool { return strings.Contains(b.GetSettings()["BucketVersioning"], "<Status>") }),
+			Name:        "MFA Delete",
+			Consequence: "the deletion of a version asks for no code",
+			Fields:      Fields{BucketSettings: "BucketVersioning"},
+			Used: when(func(b *s3v1.Bucket) bool {
+				return strings.Contains(b.GetSettings()["BucketVersioning"], "<MfaDelete>Enabled<")
+			}),
 		},
 		uploadGap("archive storage classes", "an object that was uploaded as GLACIER or DEEP_ARCHIVE can be read without a restore",
 			"x-amz-storage-class"),

@@ -61,6 +61,9 @@ type S3DeletedKey struct {
 	VersionID string `xml:"VersionId,omitempty"`
 	Code      string `xml:",omitempty"`
 	Message   string `xml:",omitempty"`
+
+	DeleteMarker          bool   `xml:",omitempty"`
+	DeleteMarkerVersionID string `xml:"DeleteMarkerVersionId,omitempty"`
 }
 
 // Deny reports that the caller may not delete a key.

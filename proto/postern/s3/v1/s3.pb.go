@@ -158,15 +158,17 @@ func (x *Content) GetSize() int64 {
 }
 
 type Object struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Contents      []*Content             `protobuf:"bytes,1,rep,name=contents,proto3" json:"contents,omitempty"` // one after the other
-	Size          int64                  `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
-	Etag          string                 `protobuf:"bytes,3,opt,name=etag,proto3" json:"etag,omitempty"`                                                                                 // without quotation marks
-	ModifiedMs    int64                  `protobuf:"varint,4,opt,name=modified_ms,json=modifiedMs,proto3" json:"modified_ms,omitempty"`                                                  // Unix time
-	Headers       map[string]string      `protobuf:"bytes,5,rep,name=headers,proto3" json:"headers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // that its readers get, such as Content-Type, and X-Amz-Tagging
-	VersionId     string                 `protobuf:"bytes,6,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"`                                                      // in a bucket with versioning, which keeps no older ones
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Contents   []*Content             `protobuf:"bytes,1,rep,name=contents,proto3" json:"contents,omitempty"` // one after the other
+	Size       int64                  `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
+	Etag       string                 `protobuf:"bytes,3,opt,name=etag,proto3" json:"etag,omitempty"`                                                                                 // without quotation marks
+	ModifiedMs int64                  `protobuf:"varint,4,opt,name=modified_ms,json=modifiedMs,proto3" json:"modified_ms,omitempty"`                                                  // Unix time
+	Headers    map[string]string      `protobuf:"bytes,5,rep,name=headers,proto3" json:"headers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // that its readers get, such as Content-Type, and X-Amz-Tagging
+	VersionId  string                 `protobuf:"bytes,6,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"`                                                      // empty for the version "null", which an object gets without versioning
+	// A delete marker has no content. While it is the newest version, the key has no object.
+	IsDeleteMarker bool `protobuf:"varint,7,opt,name=is_delete_marker,json=isDeleteMarker,proto3" json:"is_delete_marker,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Object) Reset() {
@@ -239,6 +241,13 @@ func (x *Object) GetVersionId() string {
 		return x.VersionId
 	}
 	return ""
+}
+
+func (x *Object) GetIsDeleteMarker() bool {
+	if x != nil {
+		return x.IsDeleteMarker
+	}
+	return false
 }
 
 // Precondition makes a write depend on the object that the key currently has.
@@ -982,14 +991,18 @@ func (*PutBucketSettingResponse) Descriptor() ([]byte, []int) {
 }
 
 type ListObjectsRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
-	Prefix        string                 `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	Delimiter     string                 `protobuf:"bytes,3,opt,name=delimiter,proto3" json:"delimiter,omitempty"`
-	After         string                 `protobuf:"bytes,4,opt,name=after,proto3" json:"after,omitempty"` // a key, or a common prefix
-	Max           int32                  `protobuf:"varint,5,opt,name=max,proto3" json:"max,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Bucket    string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Prefix    string                 `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Delimiter string                 `protobuf:"bytes,3,opt,name=delimiter,proto3" json:"delimiter,omitempty"`
+	After     string                 `protobuf:"bytes,4,opt,name=after,proto3" json:"after,omitempty"` // a key, or a common prefix
+	Max       int32                  `protobuf:"varint,5,opt,name=max,proto3" json:"max,omitempty"`
+	// Whether to list all versions and delete markers, each key's newest first.
+	Versions bool `protobuf:"varint,6,opt,name=versions,proto3" json:"versions,omitempty"`
+	// With versions, the listing continues after this version of the key in after.
+	AfterVersionId string `protobuf:"bytes,7,opt,name=after_version_id,json=afterVersionId,proto3" json:"after_version_id,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ListObjectsRequest) Reset() {
@@ -1057,6 +1070,20 @@ func (x *ListObjectsRequest) GetMax() int32 {
 	return 0
 }
 
+func (x *ListObjectsRequest) GetVersions() bool {
+	if x != nil {
+		return x.Versions
+	}
+	return false
+}
+
+func (x *ListObjectsRequest) GetAfterVersionId() string {
+	if x != nil {
+		return x.AfterVersionId
+	}
+	return ""
+}
+
 type ListObjectsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// In the order of their names. One without an object is a common prefix.
@@ -1111,9 +1138,11 @@ func (x *ListObjectsResponse) GetMore() bool {
 }
 
 type Entry struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Object        *Object                `protobuf:"bytes,2,opt,name=object,proto3" json:"object,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Name   string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Object *Object                `protobuf:"bytes,2,opt,name=object,proto3" json:"object,omitempty"`
+	// Whether a listing of versions has a newer one for this key.
+	IsSuperseded  bool `protobuf:"varint,3,opt,name=is_superseded,json=isSuperseded,proto3" json:"is_superseded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1162,11 +1191,18 @@ func (x *Entry) GetObject() *Object {
 	return nil
 }
 
+func (x *Entry) GetIsSuperseded() bool {
+	if x != nil {
+		return x.IsSuperseded
+	}
+	return false
+}
+
 type GetObjectRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
 	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
-	VersionId     string                 `protobuf:"bytes,3,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"` // "" is any
+	VersionId     string                 `protobuf:"bytes,3,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"` // "" is the current version
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1270,8 +1306,9 @@ type PutObjectRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
 	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
-	Object        *Object                `protobuf:"bytes,3,opt,name=object,proto3" json:"object,omitempty"`   // not set: only ask whether it could be written
-	Tags          *string                `protobuf:"bytes,4,opt,name=tags,proto3,oneof" json:"tags,omitempty"` // instead of an object: X-Amz-Tagging of the one that is there
+	Object        *Object                `protobuf:"bytes,3,opt,name=object,proto3" json:"object,omitempty"`                        // not set: only ask whether it could be written
+	Tags          *string                `protobuf:"bytes,4,opt,name=tags,proto3,oneof" json:"tags,omitempty"`                      // instead of an object: X-Amz-Tagging of the one that is there
+	VersionId     string                 `protobuf:"bytes,5,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"` // with tags; "" is the current version
 	Precondition  *Precondition          `protobuf:"bytes,160,opt,name=precondition,proto3" json:"precondition,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1335,6 +1372,13 @@ func (x *PutObjectRequest) GetTags() string {
 	return ""
 }
 
+func (x *PutObjectRequest) GetVersionId() string {
+	if x != nil {
+		return x.VersionId
+	}
+	return ""
+}
+
 func (x *PutObjectRequest) GetPrecondition() *Precondition {
 	if x != nil {
 		return x.Precondition
@@ -1390,7 +1434,7 @@ type DeleteObjectsRequest struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Bucket     string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
 	Keys       []string               `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
-	VersionIds []string               `protobuf:"bytes,3,rep,name=version_ids,json=versionIds,proto3" json:"version_ids,omitempty"` // for each key; "" is any
+	VersionIds []string               `protobuf:"bytes,3,rep,name=version_ids,json=versionIds,proto3" json:"version_ids,omitempty"` // for each key; "" is the current version
 	// The precondition for each key. The list may be shorter than keys.
 	Preconditions []*Precondition `protobuf:"bytes,160,rep,name=preconditions,proto3" json:"preconditions,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1458,7 +1502,9 @@ func (x *DeleteObjectsRequest) GetPreconditions() []*Precondition {
 type DeleteObjectsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The keys that were not deleted because their precondition failed.
-	Refused       []*RefusedKey `protobuf:"bytes,160,rep,name=refused,proto3" json:"refused,omitempty"`
+	Refused []*RefusedKey `protobuf:"bytes,160,rep,name=refused,proto3" json:"refused,omitempty"`
+	// For each key, the ID of the delete marker that was created or deleted, or "".
+	MarkerIds     []string `protobuf:"bytes,1,rep,name=marker_ids,json=markerIds,proto3" json:"marker_ids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1496,6 +1542,13 @@ func (*DeleteObjectsResponse) Descriptor() ([]byte, []int) {
 func (x *DeleteObjectsResponse) GetRefused() []*RefusedKey {
 	if x != nil {
 		return x.Refused
+	}
+	return nil
+}
+
+func (x *DeleteObjectsResponse) GetMarkerIds() []string {
+	if x != nil {
+		return x.MarkerIds
 	}
 	return nil
 }
@@ -2475,7 +2528,7 @@ const file_postern_s3_v1_s3_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"5\n" +
 	"\aContent\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\fR\x06sha256\x12\x12\n" +
-	"\x04size\x18\x02 \x01(\x03R\x04size\"\x9e\x02\n" +
+	"\x04size\x18\x02 \x01(\x03R\x04size\"\xc8\x02\n" +
 	"\x06Object\x122\n" +
 	"\bcontents\x18\x01 \x03(\v2\x16.postern.s3.v1.ContentR\bcontents\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x12\n" +
@@ -2484,7 +2537,8 @@ const file_postern_s3_v1_s3_proto_rawDesc = "" +
 	"modifiedMs\x12<\n" +
 	"\aheaders\x18\x05 \x03(\v2\".postern.s3.v1.Object.HeadersEntryR\aheaders\x12\x1d\n" +
 	"\n" +
-	"version_id\x18\x06 \x01(\tR\tversionId\x1a:\n" +
+	"version_id\x18\x06 \x01(\tR\tversionId\x12(\n" +
+	"\x10is_delete_marker\x18\a \x01(\bR\x0eisDeleteMarker\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\":\n" +
@@ -2530,31 +2584,36 @@ const file_postern_s3_v1_s3_proto_rawDesc = "" +
 	"\asetting\x18\x02 \x01(\tR\asetting\x12\x1a\n" +
 	"\bdocument\x18\x03 \x01(\tR\bdocument\x12\x0e\n" +
 	"\x02id\x18\x04 \x01(\tR\x02id\"\x1a\n" +
-	"\x18PutBucketSettingResponse\"\x8a\x01\n" +
+	"\x18PutBucketSettingResponse\"\xd0\x01\n" +
 	"\x12ListObjectsRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x1c\n" +
 	"\tdelimiter\x18\x03 \x01(\tR\tdelimiter\x12\x14\n" +
 	"\x05after\x18\x04 \x01(\tR\x05after\x12\x10\n" +
-	"\x03max\x18\x05 \x01(\x05R\x03max\"Y\n" +
+	"\x03max\x18\x05 \x01(\x05R\x03max\x12\x1a\n" +
+	"\bversions\x18\x06 \x01(\bR\bversions\x12(\n" +
+	"\x10after_version_id\x18\a \x01(\tR\x0eafterVersionId\"Y\n" +
 	"\x13ListObjectsResponse\x12.\n" +
 	"\aentries\x18\x01 \x03(\v2\x14.postern.s3.v1.EntryR\aentries\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\"J\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\"o\n" +
 	"\x05Entry\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12-\n" +
-	"\x06object\x18\x02 \x01(\v2\x15.postern.s3.v1.ObjectR\x06object\"[\n" +
+	"\x06object\x18\x02 \x01(\v2\x15.postern.s3.v1.ObjectR\x06object\x12#\n" +
+	"\ris_superseded\x18\x03 \x01(\bR\fisSuperseded\"[\n" +
 	"\x10GetObjectRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1d\n" +
 	"\n" +
 	"version_id\x18\x03 \x01(\tR\tversionId\"B\n" +
 	"\x11GetObjectResponse\x12-\n" +
-	"\x06object\x18\x01 \x01(\v2\x15.postern.s3.v1.ObjectR\x06object\"\xcf\x01\n" +
+	"\x06object\x18\x01 \x01(\v2\x15.postern.s3.v1.ObjectR\x06object\"\xee\x01\n" +
 	"\x10PutObjectRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12-\n" +
 	"\x06object\x18\x03 \x01(\v2\x15.postern.s3.v1.ObjectR\x06object\x12\x17\n" +
-	"\x04tags\x18\x04 \x01(\tH\x00R\x04tags\x88\x01\x01\x12@\n" +
+	"\x04tags\x18\x04 \x01(\tH\x00R\x04tags\x88\x01\x01\x12\x1d\n" +
+	"\n" +
+	"version_id\x18\x05 \x01(\tR\tversionId\x12@\n" +
 	"\fprecondition\x18\xa0\x01 \x01(\v2\x1b.postern.s3.v1.PreconditionR\fpreconditionB\a\n" +
 	"\x05_tags\"B\n" +
 	"\x11PutObjectResponse\x12-\n" +
@@ -2564,9 +2623,11 @@ const file_postern_s3_v1_s3_proto_rawDesc = "" +
 	"\x04keys\x18\x02 \x03(\tR\x04keys\x12\x1f\n" +
 	"\vversion_ids\x18\x03 \x03(\tR\n" +
 	"versionIds\x12B\n" +
-	"\rpreconditions\x18\xa0\x01 \x03(\v2\x1b.postern.s3.v1.PreconditionR\rpreconditions\"M\n" +
+	"\rpreconditions\x18\xa0\x01 \x03(\v2\x1b.postern.s3.v1.PreconditionR\rpreconditions\"l\n" +
 	"\x15DeleteObjectsResponse\x124\n" +
-	"\arefused\x18\xa0\x01 \x03(\v2\x19.postern.s3.v1.RefusedKeyR\arefused\"P\n" +
+	"\arefused\x18\xa0\x01 \x03(\v2\x19.postern.s3.v1.RefusedKeyR\arefused\x12\x1d\n" +
+	"\n" +
+	"marker_ids\x18\x01 \x03(\tR\tmarkerIds\"P\n" +
 	"\n" +
 	"RefusedKey\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x05R\x05index\x12\x12\n" +
