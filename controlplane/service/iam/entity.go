@@ -288,6 +288,7 @@ func (s *server) remove(ctx context.Context, req proto.Message, k *entityKind, n
 			return nil, deleteConflict("Cannot delete entity, must delete policies first.")
 		}
 		txn := service.DeleteTxn(e.record)
+		revokeTrust(v, txn, e)
 		if err := useBoundary(v, txn, e.account, e.permissions().GetBoundary(), ""); err != nil {
 			return nil, err
 		}
