@@ -41,6 +41,7 @@ import (
 // to serve S3 objects.
 type emulator struct {
 	objects *objectStore
+	logs    *logReplica
 	stacks  *cloudformation.Server
 	urls    *functionurl.Handler
 }
@@ -49,6 +50,8 @@ type (
 	// objectStore stores the content of S3 objects and of Lambda functions on the nodes' disks. The content is
 	// replicated outside the Raft log, so membership changes and backups have to include it.
 	objectStore = objects.Objects
+	// logReplica holds a node's copy of the events of CloudWatch Logs.
+	logReplica = logs.Replica
 	// objectMember is a node of the cluster as the object store sees it.
 	objectMember = objects.Member
 )
@@ -68,6 +71,7 @@ func (s *Server) registerEmulator() error {
 		View:    cfg.Cluster.ReadView,
 		Logger:  s.cfg.Logger.With("component", "objects", "node", s.cfg.ID),
 	})
+	s.logs = &logs.Replica{Members: s.membersByReachability, Term: s.node.Term}
 	s.urls = functionurl.New(cfg, conn)
 	s.stacks = cloudformation.New(cloudformation.Config{
 		Config: cfg,
@@ -82,7 +86,7 @@ func (s *Server) registerEmulator() error {
 	lambdav1.RegisterLambdaServer(s.withStoredSettings(), lambda.New(lambda.Config{Config: cfg, Code: s.objects, URL: s.URL, Flows: &s.flows}))
 	cloudwatchv1.RegisterCloudWatchServer(s.withStoredSettings(), cloudwatch.New(cfg))
 	ecrv1.RegisterECRServer(s.withStoredSettings(), ecr.New(cfg))
-	logsv1.RegisterLogsServer(s.withStoredSettings(), logs.New(cfg))
+	logsv1.RegisterLogsServer(s.withStoredSettings(), logs.New(cfg, s.logs))
 	s3v1.RegisterS3Server(s.rpc, s3.New(cfg))
 	ssmv1.RegisterSSMServer(s.rpc, ssm.New(cfg))
 	cloudformationv1.RegisterCloudFormationServer(s.rpc, s.stacks)

@@ -70,7 +70,7 @@ func startEngine(t *testing.T, continues bool) memoryNode {
 	ec2v1.RegisterEC2Server(server, ec2.New(cfg))
 	iamv1.RegisterIAMServer(server, iam.New(cfg))
 	lambdav1.RegisterLambdaServer(server, lambda.New(lambda.Config{Config: cfg, Code: objects, URL: url}))
-	logsv1.RegisterLogsServer(stored.Registrar(server, cfg), logs.New(cfg))
+	logsv1.RegisterLogsServer(stored.Registrar(server, cfg), logs.New(cfg, &logs.Replica{}))
 	route53v1.RegisterRoute53Server(server, route53.New(cfg, route53.WithInterfaces(ec2.ManagedInterfaces)))
 	s3v1.RegisterS3Server(server, s3.New(cfg))
 	ssmv1.RegisterSSMServer(server, ssm.New(cfg))

@@ -1,9 +1,8 @@
 // Package logs implements the part of Amazon CloudWatch Logs that tools need to show the output of
 // functions.
 //
-// Log groups are records. Streams and their events are held in the leader's memory, so the leader handles
-// all calls about them. Only the latest events are kept, and all are lost when the leader changes. The
-// server is safe for concurrent use.
+// Log groups are records. Streams and their events are held in the nodes' memory (see Replica), and the leader handles all calls
+// about them. Only the latest events are kept. The server is safe for concurrent use.
 package logs
 
 import (
@@ -24,12 +23,14 @@ import (
 
 type server struct {
 	logsv1.UnimplementedLogsServer
-	cfg    service.Config
-	events memory
+	cfg     service.Config
+	replica *Replica
 }
 
 // New returns the service.
-func New(cfg service.Config) logsv1.LogsServer { return &server{cfg: cfg.WithDefaults()} }
+func New(cfg service.Config, replica *Replica) logsv1.LogsServer {
+	return &server{cfg: cfg.WithDefaults(), replica: replica}
+}
 
 func invalid(format string, args ...any) error {
 	return apierr.New(apierr.KindInvalid, "InvalidParameterException", format, args...)
@@ -95,11 +96,10 @@ func (s *server) DeleteLogGroup(ctx context.Context, req *logsv1.DeleteLogGroupR
 		}
 		return service.NewDecision(service.DeleteTxn(r), &logsv1.DeleteLogGroupResponse{}), nil
 	}))
-	if err == nil {
-		c := service.CallerOf(ctx)
-		s.events.remove(func(e *entry) bool { return e.in(c, req.GetLogGroupName()) })
+	if err != nil {
+		return nil, err
 	}
-	return answer, err
+	return answer, s.deleteEntries(ctx, req.GetLogGroupName(), "")
 }
 
 func (s *server) DescribeLogGroups(ctx context.Context, req *logsv1.DescribeLogGroupsRequest) (*logsv1.DescribeLogGroupsResponse, error) {

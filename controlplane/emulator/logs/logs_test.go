@@ -25,7 +25,7 @@ type lab struct {
 // newLab returns the service with a group g, which has a stream s.
 func newLab(t *testing.T) *lab {
 	l := &lab{T: t, now: time.UnixMilli(1_800_000_000_000)}
-	l.server = New(service.Config{Cluster: servicetest.NewCluster(), Now: func() time.Time { return l.now }}).(*server)
+	l.server = New(service.Config{Cluster: servicetest.NewCluster(), Now: func() time.Time { return l.now }}, &Replica{}).(*server)
 	_, err := l.CreateLogGroup(t.Context(), &logsv1.CreateLogGroupRequest{LogGroupName: new("g"), Tags: &awsv1.StringMap{Entries: map[string]string{"a": "1", "b": "2"}}})
 	servicetest.Must(t, 0, err)
 	l.stream("s")
@@ -175,8 +175,8 @@ func TestGroups(t *testing.T) {
 	servicetest.WantCode(t, err, "ResourceNotFoundException", "The specified log group does not exist.")
 	_, err = l.CreateLogGroup(t.Context(), &logsv1.CreateLogGroupRequest{LogGroupName: new("g")})
 	servicetest.Must(t, 0, err)
-	if got := l.filter(&logsv1.FilterLogEventsRequest{}); got != "" || l.events.size != 0 {
-		t.Errorf("a new group has %q, and %d bytes are in use", got, l.events.size)
+	if got := l.filter(&logsv1.FilterLogEventsRequest{}); got != "" || len(l.replica.events.entries) != 1 {
+		t.Errorf("a new group has %q, and memory has %d entries, want only the deletion", got, len(l.replica.events.entries))
 	}
 }
 
@@ -186,8 +186,8 @@ func TestMemoryIsBounded(t *testing.T) {
 	for i := range 100 {
 		l.put("s", fmt.Sprint(i)+text)
 	}
-	if l.events.size > maxSize || len(l.events.entries) < 50 {
-		t.Errorf("%d entries in %d bytes", len(l.events.entries), l.events.size)
+	if l.replica.events.size > maxSize || len(l.replica.events.entries) < 50 {
+		t.Errorf("%d entries in %d bytes", len(l.replica.events.entries), l.replica.events.size)
 	}
 	last, err := l.GetLogEvents(t.Context(), &logsv1.GetLogEventsRequest{LogGroupName: new("g"), LogStreamName: new("s")})
 	if events := servicetest.Must(t, last, err).GetEvents(); len(events) != 1 || !strings.HasPrefix(events[0].GetMessage(), "99x") {

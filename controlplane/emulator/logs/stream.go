@@ -16,6 +16,9 @@ import (
 // older than the group's retention period.
 func (s *server) within(ctx context.Context, group string, which func(*entry) bool) (*logsv1.LogGroup, []*entry, error) {
 	_, c, r, err := service.ReadRecord(ctx, s.cfg, find, group)
+	if err == nil {
+		err = s.replica.catchUp(ctx)
+	}
 	if err != nil {
 		return nil, nil, err
 	}
@@ -23,7 +26,7 @@ func (s *server) within(ctx context.Context, group string, which func(*entry) bo
 	if days := g.GetRetentionInDays(); days > 0 {
 		oldest = s.cfg.Now().Add(-time.Duration(days) * 24 * time.Hour).UnixMilli()
 	}
-	return g, s.events.find(func(e *entry) bool {
+	return g, s.replica.events.find(func(e *entry) bool {
 		return e.in(c, g.GetLogGroupName()) && (e.created || e.time >= oldest) && which(e)
 	}), nil
 }
@@ -38,9 +41,9 @@ func (s *server) stream(ctx context.Context, group, name string) (*logsv1.LogGro
 }
 
 // entry returns a new entry of a stream.
-func (s *server) entry(ctx context.Context, group *logsv1.LogGroup, stream string) *entry {
+func (s *server) entry(ctx context.Context, group, stream string) *entry {
 	c, now := service.CallerOf(ctx), s.cfg.Now().UnixMilli()
-	return &entry{account: c.Account, region: c.Region, group: group.GetLogGroupName(), stream: stream, time: now, ingested: now}
+	return &entry{account: c.Account, region: c.Region, group: group, stream: stream, time: now, ingested: now}
 }
 
 func (s *server) CreateLogStream(ctx context.Context, req *logsv1.CreateLogStreamRequest) (*logsv1.CreateLogStreamResponse, error) {
@@ -51,10 +54,9 @@ func (s *server) CreateLogStream(ctx context.Context, req *logsv1.CreateLogStrea
 	if len(entries) > 0 {
 		return nil, exists("log stream")
 	}
-	e := s.entry(ctx, group, req.GetLogStreamName())
+	e := s.entry(ctx, group.GetLogGroupName(), req.GetLogStreamName())
 	e.created = true
-	s.events.add(e)
-	return &logsv1.CreateLogStreamResponse{}, nil
+	return &logsv1.CreateLogStreamResponse{}, s.replica.add(ctx, s.cfg.Now(), e)
 }
 
 func (s *server) DeleteLogStream(ctx context.Context, req *logsv1.DeleteLogStreamRequest) (*logsv1.DeleteLogStreamResponse, error) {
@@ -62,9 +64,14 @@ func (s *server) DeleteLogStream(ctx context.Context, req *logsv1.DeleteLogStrea
 	if err != nil {
 		return nil, err
 	}
-	c := service.CallerOf(ctx)
-	s.events.remove(func(e *entry) bool { return e.in(c, group.GetLogGroupName()) && e.stream == req.GetLogStreamName() })
-	return &logsv1.DeleteLogStreamResponse{}, nil
+	return &logsv1.DeleteLogStreamResponse{}, s.deleteEntries(ctx, group.GetLogGroupName(), req.GetLogStreamName())
+}
+
+// deleteEntries deletes the entries of a stream, or of the whole group if stream is empty.
+func (s *server) deleteEntries(ctx context.Context, group, stream string) error {
+	e := s.entry(ctx, group, stream)
+	e.deleted = true
+	return s.replica.add(ctx, s.cfg.Now(), e)
 }
 
 func (s *server) DescribeLogStreams(
@@ -126,7 +133,7 @@ func (s *server) PutLogEvents(ctx context.Context, req *logsv1.PutLogEventsReque
 		if i > 0 && in.GetTimestamp() < req.GetLogEvents()[i-1].GetTimestamp() {
 			return nil, invalid("Log events in a single PutLogEvents request must be in chronological order.")
 		}
-		e := s.entry(ctx, group, req.GetLogStreamName())
+		e := s.entry(ctx, group.GetLogGroupName(), req.GetLogStreamName())
 		e.time, e.message = in.GetTimestamp(), in.GetMessage()
 		entries = append(entries, e)
 	}
@@ -134,7 +141,9 @@ func (s *server) PutLogEvents(ctx context.Context, req *logsv1.PutLogEventsReque
 	if s.cfg.Cluster.StaleView().Settings().GetStrict() {
 		entries = slices.DeleteFunc(entries, isOutOfRange)
 	}
-	s.events.add(entries...)
+	if err := s.replica.add(ctx, s.cfg.Now(), entries...); err != nil {
+		return nil, err
+	}
 	return &logsv1.PutLogEventsResponse{NextSequenceToken: new(fmt.Sprintf("%056d", last.serial))}, nil
 }
 

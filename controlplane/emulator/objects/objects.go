@@ -62,7 +62,8 @@ type Member struct {
 	BulkConn grpc.ClientConnInterface
 }
 
-func (m Member) contentConn() grpc.ClientConnInterface {
+// ContentConn returns the connection for large transfers.
+func (m Member) ContentConn() grpc.ClientConnInterface {
 	if m.BulkConn != nil {
 		return m.BulkConn
 	}

@@ -104,9 +104,9 @@ func (o *Objects) copyTo(ctx context.Context, to Member, d digest) error {
 		return err
 	}
 	defer file.Close()
-	ctx, cancel := netx.WhileHeard(ctx, o.cfg.Timing.Duration(liveness.PatientRead), netx.HeardOf(to.contentConn()), errSilent)
+	ctx, cancel := netx.WhileHeard(ctx, o.cfg.Timing.Duration(liveness.PatientRead), netx.HeardOf(to.ContentConn()), errSilent)
 	defer cancel()
-	stream, err := clusterv1.NewPeerClient(to.contentConn()).SaveContent(ctx)
+	stream, err := clusterv1.NewPeerClient(to.ContentConn()).SaveContent(ctx)
 	if err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
@@ -129,9 +129,9 @@ func (o *Objects) copyTo(ctx context.Context, to Member, d digest) error {
 // copyFrom downloads the content file with the digest d from another node. If the download is intact, it
 // replaces this node's copy.
 func (o *Objects) copyFrom(ctx context.Context, from Member, d digest) error {
-	ctx, cancel := netx.WhileHeard(ctx, o.cfg.Timing.Duration(liveness.PatientRead), netx.HeardOf(from.contentConn()), errSilent)
+	ctx, cancel := netx.WhileHeard(ctx, o.cfg.Timing.Duration(liveness.PatientRead), netx.HeardOf(from.ContentConn()), errSilent)
 	defer cancel()
-	stream, err := clusterv1.NewPeerClient(from.contentConn()).ReadContent(ctx, &clusterv1.ReadContentRequest{Sha256: d[:]})
+	stream, err := clusterv1.NewPeerClient(from.ContentConn()).ReadContent(ctx, &clusterv1.ReadContentRequest{Sha256: d[:]})
 	if err == nil {
 		_, err = o.folder.save(&received{next: func() ([]byte, error) {
 			m, err := stream.Recv()

@@ -26,6 +26,336 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type LogEntry_Kind int32
+
+const (
+	// The entry is an event.
+	LogEntry_KIND_UNSPECIFIED LogEntry_Kind = 0
+	LogEntry_KIND_CREATED     LogEntry_Kind = 1
+	// The earlier entries of the stream are deleted. Without a stream, those of the whole group are.
+	LogEntry_KIND_DELETED LogEntry_Kind = 2
+)
+
+// Enum value maps for LogEntry_Kind.
+var (
+	LogEntry_Kind_name = map[int32]string{
+		0: "KIND_UNSPECIFIED",
+		1: "KIND_CREATED",
+		2: "KIND_DELETED",
+	}
+	LogEntry_Kind_value = map[string]int32{
+		"KIND_UNSPECIFIED": 0,
+		"KIND_CREATED":     1,
+		"KIND_DELETED":     2,
+	}
+)
+
+func (x LogEntry_Kind) Enum() *LogEntry_Kind {
+	p := new(LogEntry_Kind)
+	*p = x
+	return p
+}
+
+func (x LogEntry_Kind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (LogEntry_Kind) Descriptor() protoreflect.EnumDescriptor {
+	return file_postern_cluster_v1_cluster_proto_enumTypes[0].Descriptor()
+}
+
+func (LogEntry_Kind) Type() protoreflect.EnumType {
+	return &file_postern_cluster_v1_cluster_proto_enumTypes[0]
+}
+
+func (x LogEntry_Kind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use LogEntry_Kind.Descriptor instead.
+func (LogEntry_Kind) EnumDescriptor() ([]byte, []int) {
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{0, 0}
+}
+
+// LogEntry is an event of CloudWatch Logs, or the creation or deletion of a stream.
+type LogEntry struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The serial number identifies the entry, and orders it among the others.
+	Serial        int64         `protobuf:"varint,1,opt,name=serial,proto3" json:"serial,omitempty"`
+	Kind          LogEntry_Kind `protobuf:"varint,2,opt,name=kind,proto3,enum=postern.cluster.v1.LogEntry_Kind" json:"kind,omitempty"`
+	Account       string        `protobuf:"bytes,3,opt,name=account,proto3" json:"account,omitempty"`
+	Region        string        `protobuf:"bytes,4,opt,name=region,proto3" json:"region,omitempty"`
+	Group         string        `protobuf:"bytes,5,opt,name=group,proto3" json:"group,omitempty"`
+	Stream        string        `protobuf:"bytes,6,opt,name=stream,proto3" json:"stream,omitempty"`
+	TimeMs        int64         `protobuf:"varint,7,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	IngestedMs    int64         `protobuf:"varint,8,opt,name=ingested_ms,json=ingestedMs,proto3" json:"ingested_ms,omitempty"`
+	Message       string        `protobuf:"bytes,9,opt,name=message,proto3" json:"message,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LogEntry) Reset() {
+	*x = LogEntry{}
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LogEntry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LogEntry) ProtoMessage() {}
+
+func (x *LogEntry) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LogEntry.ProtoReflect.Descriptor instead.
+func (*LogEntry) Descriptor() ([]byte, []int) {
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *LogEntry) GetSerial() int64 {
+	if x != nil {
+		return x.Serial
+	}
+	return 0
+}
+
+func (x *LogEntry) GetKind() LogEntry_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return LogEntry_KIND_UNSPECIFIED
+}
+
+func (x *LogEntry) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
+}
+
+func (x *LogEntry) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *LogEntry) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *LogEntry) GetStream() string {
+	if x != nil {
+		return x.Stream
+	}
+	return ""
+}
+
+func (x *LogEntry) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *LogEntry) GetIngestedMs() int64 {
+	if x != nil {
+		return x.IngestedMs
+	}
+	return 0
+}
+
+func (x *LogEntry) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+type KeepLogEntriesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Entries       []*LogEntry            `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeepLogEntriesRequest) Reset() {
+	*x = KeepLogEntriesRequest{}
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeepLogEntriesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeepLogEntriesRequest) ProtoMessage() {}
+
+func (x *KeepLogEntriesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeepLogEntriesRequest.ProtoReflect.Descriptor instead.
+func (*KeepLogEntriesRequest) Descriptor() ([]byte, []int) {
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *KeepLogEntriesRequest) GetEntries() []*LogEntry {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
+type KeepLogEntriesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeepLogEntriesResponse) Reset() {
+	*x = KeepLogEntriesResponse{}
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeepLogEntriesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeepLogEntriesResponse) ProtoMessage() {}
+
+func (x *KeepLogEntriesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeepLogEntriesResponse.ProtoReflect.Descriptor instead.
+func (*KeepLogEntriesResponse) Descriptor() ([]byte, []int) {
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{2}
+}
+
+type ReadLogEntriesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A hash of the serial numbers of the caller's entries.
+	Fingerprint   uint64 `protobuf:"fixed64,1,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadLogEntriesRequest) Reset() {
+	*x = ReadLogEntriesRequest{}
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadLogEntriesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadLogEntriesRequest) ProtoMessage() {}
+
+func (x *ReadLogEntriesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadLogEntriesRequest.ProtoReflect.Descriptor instead.
+func (*ReadLogEntriesRequest) Descriptor() ([]byte, []int) {
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ReadLogEntriesRequest) GetFingerprint() uint64 {
+	if x != nil {
+		return x.Fingerprint
+	}
+	return 0
+}
+
+type ReadLogEntriesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Entries       []*LogEntry            `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadLogEntriesResponse) Reset() {
+	*x = ReadLogEntriesResponse{}
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadLogEntriesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadLogEntriesResponse) ProtoMessage() {}
+
+func (x *ReadLogEntriesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadLogEntriesResponse.ProtoReflect.Descriptor instead.
+func (*ReadLogEntriesResponse) Descriptor() ([]byte, []int) {
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ReadLogEntriesResponse) GetEntries() []*LogEntry {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
 type HoldContentRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Sha256 [][]byte               `protobuf:"bytes,1,rep,name=sha256,proto3" json:"sha256,omitempty"`
@@ -37,7 +367,7 @@ type HoldContentRequest struct {
 
 func (x *HoldContentRequest) Reset() {
 	*x = HoldContentRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[0]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -49,7 +379,7 @@ func (x *HoldContentRequest) String() string {
 func (*HoldContentRequest) ProtoMessage() {}
 
 func (x *HoldContentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[0]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -62,7 +392,7 @@ func (x *HoldContentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldContentRequest.ProtoReflect.Descriptor instead.
 func (*HoldContentRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{0}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *HoldContentRequest) GetSha256() [][]byte {
@@ -92,7 +422,7 @@ type HoldContentResponse struct {
 
 func (x *HoldContentResponse) Reset() {
 	*x = HoldContentResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[1]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -104,7 +434,7 @@ func (x *HoldContentResponse) String() string {
 func (*HoldContentResponse) ProtoMessage() {}
 
 func (x *HoldContentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[1]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -117,7 +447,7 @@ func (x *HoldContentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldContentResponse.ProtoReflect.Descriptor instead.
 func (*HoldContentResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{1}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *HoldContentResponse) GetMissing() [][]byte {
@@ -146,7 +476,7 @@ type StateHashRequest struct {
 
 func (x *StateHashRequest) Reset() {
 	*x = StateHashRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[2]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -158,7 +488,7 @@ func (x *StateHashRequest) String() string {
 func (*StateHashRequest) ProtoMessage() {}
 
 func (x *StateHashRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[2]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -171,7 +501,7 @@ func (x *StateHashRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateHashRequest.ProtoReflect.Descriptor instead.
 func (*StateHashRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{2}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *StateHashRequest) GetIndex() uint64 {
@@ -202,7 +532,7 @@ type StateHashResponse struct {
 
 func (x *StateHashResponse) Reset() {
 	*x = StateHashResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[3]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -214,7 +544,7 @@ func (x *StateHashResponse) String() string {
 func (*StateHashResponse) ProtoMessage() {}
 
 func (x *StateHashResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[3]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -227,7 +557,7 @@ func (x *StateHashResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateHashResponse.ProtoReflect.Descriptor instead.
 func (*StateHashResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{3}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *StateHashResponse) GetIndex() uint64 {
@@ -267,7 +597,7 @@ type SaveContentRequest struct {
 
 func (x *SaveContentRequest) Reset() {
 	*x = SaveContentRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[4]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -279,7 +609,7 @@ func (x *SaveContentRequest) String() string {
 func (*SaveContentRequest) ProtoMessage() {}
 
 func (x *SaveContentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[4]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -292,7 +622,7 @@ func (x *SaveContentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveContentRequest.ProtoReflect.Descriptor instead.
 func (*SaveContentRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{4}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SaveContentRequest) GetData() []byte {
@@ -311,7 +641,7 @@ type SaveContentResponse struct {
 
 func (x *SaveContentResponse) Reset() {
 	*x = SaveContentResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[5]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -323,7 +653,7 @@ func (x *SaveContentResponse) String() string {
 func (*SaveContentResponse) ProtoMessage() {}
 
 func (x *SaveContentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[5]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -336,7 +666,7 @@ func (x *SaveContentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveContentResponse.ProtoReflect.Descriptor instead.
 func (*SaveContentResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{5}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SaveContentResponse) GetSha256() []byte {
@@ -355,7 +685,7 @@ type ReadContentRequest struct {
 
 func (x *ReadContentRequest) Reset() {
 	*x = ReadContentRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[6]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -367,7 +697,7 @@ func (x *ReadContentRequest) String() string {
 func (*ReadContentRequest) ProtoMessage() {}
 
 func (x *ReadContentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[6]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -380,7 +710,7 @@ func (x *ReadContentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadContentRequest.ProtoReflect.Descriptor instead.
 func (*ReadContentRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{6}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ReadContentRequest) GetSha256() []byte {
@@ -399,7 +729,7 @@ type ReadContentResponse struct {
 
 func (x *ReadContentResponse) Reset() {
 	*x = ReadContentResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[7]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -411,7 +741,7 @@ func (x *ReadContentResponse) String() string {
 func (*ReadContentResponse) ProtoMessage() {}
 
 func (x *ReadContentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[7]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -424,7 +754,7 @@ func (x *ReadContentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadContentResponse.ProtoReflect.Descriptor instead.
 func (*ReadContentResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{7}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ReadContentResponse) GetData() []byte {
@@ -448,7 +778,7 @@ type ForwardRequest struct {
 
 func (x *ForwardRequest) Reset() {
 	*x = ForwardRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[8]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -460,7 +790,7 @@ func (x *ForwardRequest) String() string {
 func (*ForwardRequest) ProtoMessage() {}
 
 func (x *ForwardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[8]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -473,7 +803,7 @@ func (x *ForwardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardRequest.ProtoReflect.Descriptor instead.
 func (*ForwardRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{8}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ForwardRequest) GetSession() string {
@@ -516,7 +846,7 @@ type ForwardedCall struct {
 
 func (x *ForwardedCall) Reset() {
 	*x = ForwardedCall{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[9]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -528,7 +858,7 @@ func (x *ForwardedCall) String() string {
 func (*ForwardedCall) ProtoMessage() {}
 
 func (x *ForwardedCall) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[9]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -541,7 +871,7 @@ func (x *ForwardedCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardedCall.ProtoReflect.Descriptor instead.
 func (*ForwardedCall) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{9}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ForwardedCall) GetId() uint64 {
@@ -582,7 +912,7 @@ type Header struct {
 
 func (x *Header) Reset() {
 	*x = Header{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[10]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -594,7 +924,7 @@ func (x *Header) String() string {
 func (*Header) ProtoMessage() {}
 
 func (x *Header) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[10]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -607,7 +937,7 @@ func (x *Header) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Header.ProtoReflect.Descriptor instead.
 func (*Header) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{10}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Header) GetKey() string {
@@ -633,7 +963,7 @@ type ForwardResponse struct {
 
 func (x *ForwardResponse) Reset() {
 	*x = ForwardResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[11]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -645,7 +975,7 @@ func (x *ForwardResponse) String() string {
 func (*ForwardResponse) ProtoMessage() {}
 
 func (x *ForwardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[11]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -658,7 +988,7 @@ func (x *ForwardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardResponse.ProtoReflect.Descriptor instead.
 func (*ForwardResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{11}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ForwardResponse) GetAnswers() []*ForwardedAnswer {
@@ -681,7 +1011,7 @@ type ForwardedAnswer struct {
 
 func (x *ForwardedAnswer) Reset() {
 	*x = ForwardedAnswer{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[12]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -693,7 +1023,7 @@ func (x *ForwardedAnswer) String() string {
 func (*ForwardedAnswer) ProtoMessage() {}
 
 func (x *ForwardedAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[12]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -706,7 +1036,7 @@ func (x *ForwardedAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardedAnswer.ProtoReflect.Descriptor instead.
 func (*ForwardedAnswer) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{12}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ForwardedAnswer) GetId() uint64 {
@@ -746,7 +1076,7 @@ type SettleRequest struct {
 
 func (x *SettleRequest) Reset() {
 	*x = SettleRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[13]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -758,7 +1088,7 @@ func (x *SettleRequest) String() string {
 func (*SettleRequest) ProtoMessage() {}
 
 func (x *SettleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[13]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -771,7 +1101,7 @@ func (x *SettleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleRequest.ProtoReflect.Descriptor instead.
 func (*SettleRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{13}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SettleRequest) GetSession() string {
@@ -790,7 +1120,7 @@ type SettleResponse struct {
 
 func (x *SettleResponse) Reset() {
 	*x = SettleResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[14]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -802,7 +1132,7 @@ func (x *SettleResponse) String() string {
 func (*SettleResponse) ProtoMessage() {}
 
 func (x *SettleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[14]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -815,7 +1145,7 @@ func (x *SettleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleResponse.ProtoReflect.Descriptor instead.
 func (*SettleResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{14}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SettleResponse) GetIndex() uint64 {
@@ -833,7 +1163,7 @@ type ReadIndexRequest struct {
 
 func (x *ReadIndexRequest) Reset() {
 	*x = ReadIndexRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[15]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -845,7 +1175,7 @@ func (x *ReadIndexRequest) String() string {
 func (*ReadIndexRequest) ProtoMessage() {}
 
 func (x *ReadIndexRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[15]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -858,7 +1188,7 @@ func (x *ReadIndexRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndexRequest.ProtoReflect.Descriptor instead.
 func (*ReadIndexRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{15}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 type ReadIndexResponse struct {
@@ -870,7 +1200,7 @@ type ReadIndexResponse struct {
 
 func (x *ReadIndexResponse) Reset() {
 	*x = ReadIndexResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[16]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -882,7 +1212,7 @@ func (x *ReadIndexResponse) String() string {
 func (*ReadIndexResponse) ProtoMessage() {}
 
 func (x *ReadIndexResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[16]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -895,7 +1225,7 @@ func (x *ReadIndexResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndexResponse.ProtoReflect.Descriptor instead.
 func (*ReadIndexResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{16}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ReadIndexResponse) GetIndex() uint64 {
@@ -916,7 +1246,7 @@ type ReportPlacesRequest struct {
 
 func (x *ReportPlacesRequest) Reset() {
 	*x = ReportPlacesRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[17]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -928,7 +1258,7 @@ func (x *ReportPlacesRequest) String() string {
 func (*ReportPlacesRequest) ProtoMessage() {}
 
 func (x *ReportPlacesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[17]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -941,7 +1271,7 @@ func (x *ReportPlacesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportPlacesRequest.ProtoReflect.Descriptor instead.
 func (*ReportPlacesRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{17}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ReportPlacesRequest) GetNode() string {
@@ -985,7 +1315,7 @@ type PlaceReport struct {
 
 func (x *PlaceReport) Reset() {
 	*x = PlaceReport{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[18]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -997,7 +1327,7 @@ func (x *PlaceReport) String() string {
 func (*PlaceReport) ProtoMessage() {}
 
 func (x *PlaceReport) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[18]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1010,7 +1340,7 @@ func (x *PlaceReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceReport.ProtoReflect.Descriptor instead.
 func (*PlaceReport) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{18}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *PlaceReport) GetPlace() string {
@@ -1095,7 +1425,7 @@ type ReportPlacesResponse struct {
 
 func (x *ReportPlacesResponse) Reset() {
 	*x = ReportPlacesResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[19]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1107,7 +1437,7 @@ func (x *ReportPlacesResponse) String() string {
 func (*ReportPlacesResponse) ProtoMessage() {}
 
 func (x *ReportPlacesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[19]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1120,7 +1450,7 @@ func (x *ReportPlacesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportPlacesResponse.ProtoReflect.Descriptor instead.
 func (*ReportPlacesResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{19}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ReportPlacesResponse) GetIndex() uint64 {
@@ -1146,7 +1476,7 @@ type RecordUsageRequest struct {
 
 func (x *RecordUsageRequest) Reset() {
 	*x = RecordUsageRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[20]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1158,7 +1488,7 @@ func (x *RecordUsageRequest) String() string {
 func (*RecordUsageRequest) ProtoMessage() {}
 
 func (x *RecordUsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[20]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1171,7 +1501,7 @@ func (x *RecordUsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordUsageRequest.ProtoReflect.Descriptor instead.
 func (*RecordUsageRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{20}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RecordUsageRequest) GetReports() []*EdgeUsage {
@@ -1191,7 +1521,7 @@ type EdgeUsage struct {
 
 func (x *EdgeUsage) Reset() {
 	*x = EdgeUsage{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[21]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1203,7 +1533,7 @@ func (x *EdgeUsage) String() string {
 func (*EdgeUsage) ProtoMessage() {}
 
 func (x *EdgeUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[21]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1216,7 +1546,7 @@ func (x *EdgeUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeUsage.ProtoReflect.Descriptor instead.
 func (*EdgeUsage) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{21}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *EdgeUsage) GetEdge() string {
@@ -1241,7 +1571,7 @@ type RecordUsageResponse struct {
 
 func (x *RecordUsageResponse) Reset() {
 	*x = RecordUsageResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[22]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1253,7 +1583,7 @@ func (x *RecordUsageResponse) String() string {
 func (*RecordUsageResponse) ProtoMessage() {}
 
 func (x *RecordUsageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[22]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1266,7 +1596,7 @@ func (x *RecordUsageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordUsageResponse.ProtoReflect.Descriptor instead.
 func (*RecordUsageResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{22}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 type AskRequest struct {
@@ -1279,7 +1609,7 @@ type AskRequest struct {
 
 func (x *AskRequest) Reset() {
 	*x = AskRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[23]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1291,7 +1621,7 @@ func (x *AskRequest) String() string {
 func (*AskRequest) ProtoMessage() {}
 
 func (x *AskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[23]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1304,7 +1634,7 @@ func (x *AskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskRequest.ProtoReflect.Descriptor instead.
 func (*AskRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{23}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *AskRequest) GetDomain() v1.Domain {
@@ -1331,7 +1661,7 @@ type AskResponse struct {
 
 func (x *AskResponse) Reset() {
 	*x = AskResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[24]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1343,7 +1673,7 @@ func (x *AskResponse) String() string {
 func (*AskResponse) ProtoMessage() {}
 
 func (x *AskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[24]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1356,7 +1686,7 @@ func (x *AskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskResponse.ProtoReflect.Descriptor instead.
 func (*AskResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{24}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *AskResponse) GetReplies() []*Reply {
@@ -1379,7 +1709,7 @@ type Reply struct {
 
 func (x *Reply) Reset() {
 	*x = Reply{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[25]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1391,7 +1721,7 @@ func (x *Reply) String() string {
 func (*Reply) ProtoMessage() {}
 
 func (x *Reply) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[25]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1404,7 +1734,7 @@ func (x *Reply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reply.ProtoReflect.Descriptor instead.
 func (*Reply) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{25}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Reply) GetCarrier() string {
@@ -1447,7 +1777,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[26]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1459,7 +1789,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[26]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1472,7 +1802,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{26}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *JoinRequest) GetId() string {
@@ -1525,7 +1855,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[27]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1537,7 +1867,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[27]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1550,7 +1880,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{27}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{32}
 }
 
 type SetSuffrageRequest struct {
@@ -1564,7 +1894,7 @@ type SetSuffrageRequest struct {
 
 func (x *SetSuffrageRequest) Reset() {
 	*x = SetSuffrageRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[28]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1576,7 +1906,7 @@ func (x *SetSuffrageRequest) String() string {
 func (*SetSuffrageRequest) ProtoMessage() {}
 
 func (x *SetSuffrageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[28]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1589,7 +1919,7 @@ func (x *SetSuffrageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSuffrageRequest.ProtoReflect.Descriptor instead.
 func (*SetSuffrageRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{28}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *SetSuffrageRequest) GetId() string {
@@ -1614,7 +1944,7 @@ type SetSuffrageResponse struct {
 
 func (x *SetSuffrageResponse) Reset() {
 	*x = SetSuffrageResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[29]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1626,7 +1956,7 @@ func (x *SetSuffrageResponse) String() string {
 func (*SetSuffrageResponse) ProtoMessage() {}
 
 func (x *SetSuffrageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[29]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1639,7 +1969,7 @@ func (x *SetSuffrageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSuffrageResponse.ProtoReflect.Descriptor instead.
 func (*SetSuffrageResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{29}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{34}
 }
 
 type IntroduceRequest struct {
@@ -1656,7 +1986,7 @@ type IntroduceRequest struct {
 
 func (x *IntroduceRequest) Reset() {
 	*x = IntroduceRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[30]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1668,7 +1998,7 @@ func (x *IntroduceRequest) String() string {
 func (*IntroduceRequest) ProtoMessage() {}
 
 func (x *IntroduceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[30]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1681,7 +2011,7 @@ func (x *IntroduceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntroduceRequest.ProtoReflect.Descriptor instead.
 func (*IntroduceRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{30}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *IntroduceRequest) GetId() string {
@@ -1734,7 +2064,7 @@ type IntroduceResponse struct {
 
 func (x *IntroduceResponse) Reset() {
 	*x = IntroduceResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[31]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1746,7 +2076,7 @@ func (x *IntroduceResponse) String() string {
 func (*IntroduceResponse) ProtoMessage() {}
 
 func (x *IntroduceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[31]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1759,7 +2089,7 @@ func (x *IntroduceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntroduceResponse.ProtoReflect.Descriptor instead.
 func (*IntroduceResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{31}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *IntroduceResponse) GetId() string {
@@ -1835,7 +2165,7 @@ type ClusterIdentity struct {
 
 func (x *ClusterIdentity) Reset() {
 	*x = ClusterIdentity{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[32]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1847,7 +2177,7 @@ func (x *ClusterIdentity) String() string {
 func (*ClusterIdentity) ProtoMessage() {}
 
 func (x *ClusterIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[32]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1860,7 +2190,7 @@ func (x *ClusterIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterIdentity.ProtoReflect.Descriptor instead.
 func (*ClusterIdentity) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{32}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ClusterIdentity) GetId() string {
@@ -1907,7 +2237,7 @@ type NodeDescription struct {
 
 func (x *NodeDescription) Reset() {
 	*x = NodeDescription{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[33]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1919,7 +2249,7 @@ func (x *NodeDescription) String() string {
 func (*NodeDescription) ProtoMessage() {}
 
 func (x *NodeDescription) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[33]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1932,7 +2262,7 @@ func (x *NodeDescription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDescription.ProtoReflect.Descriptor instead.
 func (*NodeDescription) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{33}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *NodeDescription) GetId() string {
@@ -1984,7 +2314,7 @@ type Greeting struct {
 
 func (x *Greeting) Reset() {
 	*x = Greeting{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[34]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1996,7 +2326,7 @@ func (x *Greeting) String() string {
 func (*Greeting) ProtoMessage() {}
 
 func (x *Greeting) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[34]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2009,7 +2339,7 @@ func (x *Greeting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Greeting.ProtoReflect.Descriptor instead.
 func (*Greeting) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{34}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Greeting) GetNode() *NodeDescription {
@@ -2044,7 +2374,7 @@ type IdentityEntry struct {
 
 func (x *IdentityEntry) Reset() {
 	*x = IdentityEntry{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[35]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2056,7 +2386,7 @@ func (x *IdentityEntry) String() string {
 func (*IdentityEntry) ProtoMessage() {}
 
 func (x *IdentityEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[35]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2069,7 +2399,7 @@ func (x *IdentityEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentityEntry.ProtoReflect.Descriptor instead.
 func (*IdentityEntry) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{35}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *IdentityEntry) GetCluster() *ClusterIdentity {
@@ -2090,7 +2420,7 @@ type IsMemberRequest struct {
 
 func (x *IsMemberRequest) Reset() {
 	*x = IsMemberRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[36]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2102,7 +2432,7 @@ func (x *IsMemberRequest) String() string {
 func (*IsMemberRequest) ProtoMessage() {}
 
 func (x *IsMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[36]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2115,7 +2445,7 @@ func (x *IsMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IsMemberRequest.ProtoReflect.Descriptor instead.
 func (*IsMemberRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{36}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *IsMemberRequest) GetId() string {
@@ -2141,7 +2471,7 @@ type IsMemberResponse struct {
 
 func (x *IsMemberResponse) Reset() {
 	*x = IsMemberResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[37]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2153,7 +2483,7 @@ func (x *IsMemberResponse) String() string {
 func (*IsMemberResponse) ProtoMessage() {}
 
 func (x *IsMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[37]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2166,7 +2496,7 @@ func (x *IsMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IsMemberResponse.ProtoReflect.Descriptor instead.
 func (*IsMemberResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{37}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *IsMemberResponse) GetMember() bool {
@@ -2186,7 +2516,7 @@ type WitnessRequest struct {
 
 func (x *WitnessRequest) Reset() {
 	*x = WitnessRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[38]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2198,7 +2528,7 @@ func (x *WitnessRequest) String() string {
 func (*WitnessRequest) ProtoMessage() {}
 
 func (x *WitnessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[38]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2211,7 +2541,7 @@ func (x *WitnessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WitnessRequest.ProtoReflect.Descriptor instead.
 func (*WitnessRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{38}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *WitnessRequest) GetLeader() string {
@@ -2236,7 +2566,7 @@ type WitnessResponse struct {
 
 func (x *WitnessResponse) Reset() {
 	*x = WitnessResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[39]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2248,7 +2578,7 @@ func (x *WitnessResponse) String() string {
 func (*WitnessResponse) ProtoMessage() {}
 
 func (x *WitnessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[39]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2261,7 +2591,7 @@ func (x *WitnessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WitnessResponse.ProtoReflect.Descriptor instead.
 func (*WitnessResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{39}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *WitnessResponse) GetGone() bool {
@@ -2308,7 +2638,7 @@ type LinkReport struct {
 
 func (x *LinkReport) Reset() {
 	*x = LinkReport{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[40]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2320,7 +2650,7 @@ func (x *LinkReport) String() string {
 func (*LinkReport) ProtoMessage() {}
 
 func (x *LinkReport) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[40]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2333,7 +2663,7 @@ func (x *LinkReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkReport.ProtoReflect.Descriptor instead.
 func (*LinkReport) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{40}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *LinkReport) GetId() string {
@@ -2373,7 +2703,7 @@ type PingRequest struct {
 
 func (x *PingRequest) Reset() {
 	*x = PingRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[41]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2385,7 +2715,7 @@ func (x *PingRequest) String() string {
 func (*PingRequest) ProtoMessage() {}
 
 func (x *PingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[41]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2398,7 +2728,7 @@ func (x *PingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PingRequest.ProtoReflect.Descriptor instead.
 func (*PingRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{41}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *PingRequest) GetReport() *LinkReport {
@@ -2419,7 +2749,7 @@ type PingResponse struct {
 
 func (x *PingResponse) Reset() {
 	*x = PingResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[42]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2431,7 +2761,7 @@ func (x *PingResponse) String() string {
 func (*PingResponse) ProtoMessage() {}
 
 func (x *PingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[42]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2444,7 +2774,7 @@ func (x *PingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PingResponse.ProtoReflect.Descriptor instead.
 func (*PingResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{42}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *PingResponse) GetReport() *LinkReport {
@@ -2469,7 +2799,7 @@ type ProgressRequest struct {
 
 func (x *ProgressRequest) Reset() {
 	*x = ProgressRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[43]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2481,7 +2811,7 @@ func (x *ProgressRequest) String() string {
 func (*ProgressRequest) ProtoMessage() {}
 
 func (x *ProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[43]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2494,7 +2824,7 @@ func (x *ProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressRequest.ProtoReflect.Descriptor instead.
 func (*ProgressRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{43}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{48}
 }
 
 type ProgressResponse struct {
@@ -2522,7 +2852,7 @@ type ProgressResponse struct {
 
 func (x *ProgressResponse) Reset() {
 	*x = ProgressResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[44]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2534,7 +2864,7 @@ func (x *ProgressResponse) String() string {
 func (*ProgressResponse) ProtoMessage() {}
 
 func (x *ProgressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[44]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2547,7 +2877,7 @@ func (x *ProgressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressResponse.ProtoReflect.Descriptor instead.
 func (*ProgressResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{44}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ProgressResponse) GetApplied() uint64 {
@@ -2629,7 +2959,7 @@ type RecordCallRequest struct {
 
 func (x *RecordCallRequest) Reset() {
 	*x = RecordCallRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[45]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2641,7 +2971,7 @@ func (x *RecordCallRequest) String() string {
 func (*RecordCallRequest) ProtoMessage() {}
 
 func (x *RecordCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[45]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2654,7 +2984,7 @@ func (x *RecordCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordCallRequest.ProtoReflect.Descriptor instead.
 func (*RecordCallRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{45}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *RecordCallRequest) GetCall() *v12.ObservedCall {
@@ -2672,7 +3002,7 @@ type RecordCallResponse struct {
 
 func (x *RecordCallResponse) Reset() {
 	*x = RecordCallResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[46]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2684,7 +3014,7 @@ func (x *RecordCallResponse) String() string {
 func (*RecordCallResponse) ProtoMessage() {}
 
 func (x *RecordCallResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[46]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2697,14 +3027,36 @@ func (x *RecordCallResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordCallResponse.ProtoReflect.Descriptor instead.
 func (*RecordCallResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{46}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{51}
 }
 
 var File_postern_cluster_v1_cluster_proto protoreflect.FileDescriptor
 
 const file_postern_cluster_v1_cluster_proto_rawDesc = "" +
 	"\n" +
-	" postern/cluster/v1/cluster.proto\x12\x12postern.cluster.v1\x1a\x1bpostern/edge/v1/usage.proto\x1a\x1bpostern/state/v1/call.proto\x1a\x1apostern/sync/v1/sync.proto\"D\n" +
+	" postern/cluster/v1/cluster.proto\x12\x12postern.cluster.v1\x1a\x1bpostern/edge/v1/usage.proto\x1a\x1bpostern/state/v1/call.proto\x1a\x1apostern/sync/v1/sync.proto\"\xcf\x02\n" +
+	"\bLogEntry\x12\x16\n" +
+	"\x06serial\x18\x01 \x01(\x03R\x06serial\x125\n" +
+	"\x04kind\x18\x02 \x01(\x0e2!.postern.cluster.v1.LogEntry.KindR\x04kind\x12\x18\n" +
+	"\aaccount\x18\x03 \x01(\tR\aaccount\x12\x16\n" +
+	"\x06region\x18\x04 \x01(\tR\x06region\x12\x14\n" +
+	"\x05group\x18\x05 \x01(\tR\x05group\x12\x16\n" +
+	"\x06stream\x18\x06 \x01(\tR\x06stream\x12\x17\n" +
+	"\atime_ms\x18\a \x01(\x03R\x06timeMs\x12\x1f\n" +
+	"\vingested_ms\x18\b \x01(\x03R\n" +
+	"ingestedMs\x12\x18\n" +
+	"\amessage\x18\t \x01(\tR\amessage\"@\n" +
+	"\x04Kind\x12\x14\n" +
+	"\x10KIND_UNSPECIFIED\x10\x00\x12\x10\n" +
+	"\fKIND_CREATED\x10\x01\x12\x10\n" +
+	"\fKIND_DELETED\x10\x02\"O\n" +
+	"\x15KeepLogEntriesRequest\x126\n" +
+	"\aentries\x18\x01 \x03(\v2\x1c.postern.cluster.v1.LogEntryR\aentries\"\x18\n" +
+	"\x16KeepLogEntriesResponse\"9\n" +
+	"\x15ReadLogEntriesRequest\x12 \n" +
+	"\vfingerprint\x18\x01 \x01(\x06R\vfingerprint\"P\n" +
+	"\x16ReadLogEntriesResponse\x126\n" +
+	"\aentries\x18\x01 \x03(\v2\x1c.postern.cluster.v1.LogEntryR\aentries\"D\n" +
 	"\x12HoldContentRequest\x12\x16\n" +
 	"\x06sha256\x18\x01 \x03(\fR\x06sha256\x12\x16\n" +
 	"\x06verify\x18\x02 \x01(\bR\x06verify\"K\n" +
@@ -2879,7 +3231,7 @@ const file_postern_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x05links\x18\x14 \x03(\v2\x1e.postern.cluster.v1.LinkReportR\x05links\"G\n" +
 	"\x11RecordCallRequest\x122\n" +
 	"\x04call\x18\x01 \x01(\v2\x1e.postern.state.v1.ObservedCallR\x04call\"\x14\n" +
-	"\x12RecordCallResponse2\xc5\f\n" +
+	"\x12RecordCallResponse2\x99\x0e\n" +
 	"\x04Peer\x12U\n" +
 	"\bProgress\x12#.postern.cluster.v1.ProgressRequest\x1a$.postern.cluster.v1.ProgressResponse\x12X\n" +
 	"\tReadIndex\x12$.postern.cluster.v1.ReadIndexRequest\x1a%.postern.cluster.v1.ReadIndexResponse\x12e\n" +
@@ -2899,7 +3251,9 @@ const file_postern_cluster_v1_cluster_proto_rawDesc = "" +
 	"\vSaveContent\x12&.postern.cluster.v1.SaveContentRequest\x1a'.postern.cluster.v1.SaveContentResponse(\x01\x12`\n" +
 	"\vReadContent\x12&.postern.cluster.v1.ReadContentRequest\x1a'.postern.cluster.v1.ReadContentResponse0\x01\x12^\n" +
 	"\vHoldContent\x12&.postern.cluster.v1.HoldContentRequest\x1a'.postern.cluster.v1.HoldContentResponse\x12X\n" +
-	"\tStateHash\x12$.postern.cluster.v1.StateHashRequest\x1a%.postern.cluster.v1.StateHashResponseBAZ?github.com/posternhq/postern/proto/postern/cluster/v1;clusterv1b\x06proto3"
+	"\tStateHash\x12$.postern.cluster.v1.StateHashRequest\x1a%.postern.cluster.v1.StateHashResponse\x12g\n" +
+	"\x0eKeepLogEntries\x12).postern.cluster.v1.KeepLogEntriesRequest\x1a*.postern.cluster.v1.KeepLogEntriesResponse\x12i\n" +
+	"\x0eReadLogEntries\x12).postern.cluster.v1.ReadLogEntriesRequest\x1a*.postern.cluster.v1.ReadLogEntriesResponse0\x01BAZ?github.com/posternhq/postern/proto/postern/cluster/v1;clusterv1b\x06proto3"
 
 var (
 	file_postern_cluster_v1_cluster_proto_rawDescOnce sync.Once
@@ -2913,131 +3267,145 @@ func file_postern_cluster_v1_cluster_proto_rawDescGZIP() []byte {
 	return file_postern_cluster_v1_cluster_proto_rawDescData
 }
 
-var file_postern_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
+var file_postern_cluster_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_postern_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
 var file_postern_cluster_v1_cluster_proto_goTypes = []any{
-	(*HoldContentRequest)(nil),   // 0: postern.cluster.v1.HoldContentRequest
-	(*HoldContentResponse)(nil),  // 1: postern.cluster.v1.HoldContentResponse
-	(*StateHashRequest)(nil),     // 2: postern.cluster.v1.StateHashRequest
-	(*StateHashResponse)(nil),    // 3: postern.cluster.v1.StateHashResponse
-	(*SaveContentRequest)(nil),   // 4: postern.cluster.v1.SaveContentRequest
-	(*SaveContentResponse)(nil),  // 5: postern.cluster.v1.SaveContentResponse
-	(*ReadContentRequest)(nil),   // 6: postern.cluster.v1.ReadContentRequest
-	(*ReadContentResponse)(nil),  // 7: postern.cluster.v1.ReadContentResponse
-	(*ForwardRequest)(nil),       // 8: postern.cluster.v1.ForwardRequest
-	(*ForwardedCall)(nil),        // 9: postern.cluster.v1.ForwardedCall
-	(*Header)(nil),               // 10: postern.cluster.v1.Header
-	(*ForwardResponse)(nil),      // 11: postern.cluster.v1.ForwardResponse
-	(*ForwardedAnswer)(nil),      // 12: postern.cluster.v1.ForwardedAnswer
-	(*SettleRequest)(nil),        // 13: postern.cluster.v1.SettleRequest
-	(*SettleResponse)(nil),       // 14: postern.cluster.v1.SettleResponse
-	(*ReadIndexRequest)(nil),     // 15: postern.cluster.v1.ReadIndexRequest
-	(*ReadIndexResponse)(nil),    // 16: postern.cluster.v1.ReadIndexResponse
-	(*ReportPlacesRequest)(nil),  // 17: postern.cluster.v1.ReportPlacesRequest
-	(*PlaceReport)(nil),          // 18: postern.cluster.v1.PlaceReport
-	(*ReportPlacesResponse)(nil), // 19: postern.cluster.v1.ReportPlacesResponse
-	(*RecordUsageRequest)(nil),   // 20: postern.cluster.v1.RecordUsageRequest
-	(*EdgeUsage)(nil),            // 21: postern.cluster.v1.EdgeUsage
-	(*RecordUsageResponse)(nil),  // 22: postern.cluster.v1.RecordUsageResponse
-	(*AskRequest)(nil),           // 23: postern.cluster.v1.AskRequest
-	(*AskResponse)(nil),          // 24: postern.cluster.v1.AskResponse
-	(*Reply)(nil),                // 25: postern.cluster.v1.Reply
-	(*JoinRequest)(nil),          // 26: postern.cluster.v1.JoinRequest
-	(*JoinResponse)(nil),         // 27: postern.cluster.v1.JoinResponse
-	(*SetSuffrageRequest)(nil),   // 28: postern.cluster.v1.SetSuffrageRequest
-	(*SetSuffrageResponse)(nil),  // 29: postern.cluster.v1.SetSuffrageResponse
-	(*IntroduceRequest)(nil),     // 30: postern.cluster.v1.IntroduceRequest
-	(*IntroduceResponse)(nil),    // 31: postern.cluster.v1.IntroduceResponse
-	(*ClusterIdentity)(nil),      // 32: postern.cluster.v1.ClusterIdentity
-	(*NodeDescription)(nil),      // 33: postern.cluster.v1.NodeDescription
-	(*Greeting)(nil),             // 34: postern.cluster.v1.Greeting
-	(*IdentityEntry)(nil),        // 35: postern.cluster.v1.IdentityEntry
-	(*IsMemberRequest)(nil),      // 36: postern.cluster.v1.IsMemberRequest
-	(*IsMemberResponse)(nil),     // 37: postern.cluster.v1.IsMemberResponse
-	(*WitnessRequest)(nil),       // 38: postern.cluster.v1.WitnessRequest
-	(*WitnessResponse)(nil),      // 39: postern.cluster.v1.WitnessResponse
-	(*LinkReport)(nil),           // 40: postern.cluster.v1.LinkReport
-	(*PingRequest)(nil),          // 41: postern.cluster.v1.PingRequest
-	(*PingResponse)(nil),         // 42: postern.cluster.v1.PingResponse
-	(*ProgressRequest)(nil),      // 43: postern.cluster.v1.ProgressRequest
-	(*ProgressResponse)(nil),     // 44: postern.cluster.v1.ProgressResponse
-	(*RecordCallRequest)(nil),    // 45: postern.cluster.v1.RecordCallRequest
-	(*RecordCallResponse)(nil),   // 46: postern.cluster.v1.RecordCallResponse
-	(*v1.RefusedProcess)(nil),    // 47: postern.sync.v1.RefusedProcess
-	(*v1.Rejection)(nil),         // 48: postern.sync.v1.Rejection
-	(*v1.Pending)(nil),           // 49: postern.sync.v1.Pending
-	(*v11.Usage)(nil),            // 50: postern.edge.v1.Usage
-	(v1.Domain)(0),               // 51: postern.sync.v1.Domain
-	(*v1.Query)(nil),             // 52: postern.sync.v1.Query
-	(*v1.Answer)(nil),            // 53: postern.sync.v1.Answer
-	(*v1.Certificate)(nil),       // 54: postern.sync.v1.Certificate
-	(*v12.ObservedCall)(nil),     // 55: postern.state.v1.ObservedCall
+	(LogEntry_Kind)(0),             // 0: postern.cluster.v1.LogEntry.Kind
+	(*LogEntry)(nil),               // 1: postern.cluster.v1.LogEntry
+	(*KeepLogEntriesRequest)(nil),  // 2: postern.cluster.v1.KeepLogEntriesRequest
+	(*KeepLogEntriesResponse)(nil), // 3: postern.cluster.v1.KeepLogEntriesResponse
+	(*ReadLogEntriesRequest)(nil),  // 4: postern.cluster.v1.ReadLogEntriesRequest
+	(*ReadLogEntriesResponse)(nil), // 5: postern.cluster.v1.ReadLogEntriesResponse
+	(*HoldContentRequest)(nil),     // 6: postern.cluster.v1.HoldContentRequest
+	(*HoldContentResponse)(nil),    // 7: postern.cluster.v1.HoldContentResponse
+	(*StateHashRequest)(nil),       // 8: postern.cluster.v1.StateHashRequest
+	(*StateHashResponse)(nil),      // 9: postern.cluster.v1.StateHashResponse
+	(*SaveContentRequest)(nil),     // 10: postern.cluster.v1.SaveContentRequest
+	(*SaveContentResponse)(nil),    // 11: postern.cluster.v1.SaveContentResponse
+	(*ReadContentRequest)(nil),     // 12: postern.cluster.v1.ReadContentRequest
+	(*ReadContentResponse)(nil),    // 13: postern.cluster.v1.ReadContentResponse
+	(*ForwardRequest)(nil),         // 14: postern.cluster.v1.ForwardRequest
+	(*ForwardedCall)(nil),          // 15: postern.cluster.v1.ForwardedCall
+	(*Header)(nil),                 // 16: postern.cluster.v1.Header
+	(*ForwardResponse)(nil),        // 17: postern.cluster.v1.ForwardResponse
+	(*ForwardedAnswer)(nil),        // 18: postern.cluster.v1.ForwardedAnswer
+	(*SettleRequest)(nil),          // 19: postern.cluster.v1.SettleRequest
+	(*SettleResponse)(nil),         // 20: postern.cluster.v1.SettleResponse
+	(*ReadIndexRequest)(nil),       // 21: postern.cluster.v1.ReadIndexRequest
+	(*ReadIndexResponse)(nil),      // 22: postern.cluster.v1.ReadIndexResponse
+	(*ReportPlacesRequest)(nil),    // 23: postern.cluster.v1.ReportPlacesRequest
+	(*PlaceReport)(nil),            // 24: postern.cluster.v1.PlaceReport
+	(*ReportPlacesResponse)(nil),   // 25: postern.cluster.v1.ReportPlacesResponse
+	(*RecordUsageRequest)(nil),     // 26: postern.cluster.v1.RecordUsageRequest
+	(*EdgeUsage)(nil),              // 27: postern.cluster.v1.EdgeUsage
+	(*RecordUsageResponse)(nil),    // 28: postern.cluster.v1.RecordUsageResponse
+	(*AskRequest)(nil),             // 29: postern.cluster.v1.AskRequest
+	(*AskResponse)(nil),            // 30: postern.cluster.v1.AskResponse
+	(*Reply)(nil),                  // 31: postern.cluster.v1.Reply
+	(*JoinRequest)(nil),            // 32: postern.cluster.v1.JoinRequest
+	(*JoinResponse)(nil),           // 33: postern.cluster.v1.JoinResponse
+	(*SetSuffrageRequest)(nil),     // 34: postern.cluster.v1.SetSuffrageRequest
+	(*SetSuffrageResponse)(nil),    // 35: postern.cluster.v1.SetSuffrageResponse
+	(*IntroduceRequest)(nil),       // 36: postern.cluster.v1.IntroduceRequest
+	(*IntroduceResponse)(nil),      // 37: postern.cluster.v1.IntroduceResponse
+	(*ClusterIdentity)(nil),        // 38: postern.cluster.v1.ClusterIdentity
+	(*NodeDescription)(nil),        // 39: postern.cluster.v1.NodeDescription
+	(*Greeting)(nil),               // 40: postern.cluster.v1.Greeting
+	(*IdentityEntry)(nil),          // 41: postern.cluster.v1.IdentityEntry
+	(*IsMemberRequest)(nil),        // 42: postern.cluster.v1.IsMemberRequest
+	(*IsMemberResponse)(nil),       // 43: postern.cluster.v1.IsMemberResponse
+	(*WitnessRequest)(nil),         // 44: postern.cluster.v1.WitnessRequest
+	(*WitnessResponse)(nil),        // 45: postern.cluster.v1.WitnessResponse
+	(*LinkReport)(nil),             // 46: postern.cluster.v1.LinkReport
+	(*PingRequest)(nil),            // 47: postern.cluster.v1.PingRequest
+	(*PingResponse)(nil),           // 48: postern.cluster.v1.PingResponse
+	(*ProgressRequest)(nil),        // 49: postern.cluster.v1.ProgressRequest
+	(*ProgressResponse)(nil),       // 50: postern.cluster.v1.ProgressResponse
+	(*RecordCallRequest)(nil),      // 51: postern.cluster.v1.RecordCallRequest
+	(*RecordCallResponse)(nil),     // 52: postern.cluster.v1.RecordCallResponse
+	(*v1.RefusedProcess)(nil),      // 53: postern.sync.v1.RefusedProcess
+	(*v1.Rejection)(nil),           // 54: postern.sync.v1.Rejection
+	(*v1.Pending)(nil),             // 55: postern.sync.v1.Pending
+	(*v11.Usage)(nil),              // 56: postern.edge.v1.Usage
+	(v1.Domain)(0),                 // 57: postern.sync.v1.Domain
+	(*v1.Query)(nil),               // 58: postern.sync.v1.Query
+	(*v1.Answer)(nil),              // 59: postern.sync.v1.Answer
+	(*v1.Certificate)(nil),         // 60: postern.sync.v1.Certificate
+	(*v12.ObservedCall)(nil),       // 61: postern.state.v1.ObservedCall
 }
 var file_postern_cluster_v1_cluster_proto_depIdxs = []int32{
-	9,  // 0: postern.cluster.v1.ForwardRequest.calls:type_name -> postern.cluster.v1.ForwardedCall
-	10, // 1: postern.cluster.v1.ForwardedCall.metadata:type_name -> postern.cluster.v1.Header
-	12, // 2: postern.cluster.v1.ForwardResponse.answers:type_name -> postern.cluster.v1.ForwardedAnswer
-	10, // 3: postern.cluster.v1.ForwardedAnswer.metadata:type_name -> postern.cluster.v1.Header
-	18, // 4: postern.cluster.v1.ReportPlacesRequest.reports:type_name -> postern.cluster.v1.PlaceReport
-	47, // 5: postern.cluster.v1.ReportPlacesRequest.refused:type_name -> postern.sync.v1.RefusedProcess
-	48, // 6: postern.cluster.v1.PlaceReport.rejections:type_name -> postern.sync.v1.Rejection
-	49, // 7: postern.cluster.v1.PlaceReport.pending:type_name -> postern.sync.v1.Pending
-	21, // 8: postern.cluster.v1.RecordUsageRequest.reports:type_name -> postern.cluster.v1.EdgeUsage
-	50, // 9: postern.cluster.v1.EdgeUsage.usage:type_name -> postern.edge.v1.Usage
-	51, // 10: postern.cluster.v1.AskRequest.domain:type_name -> postern.sync.v1.Domain
-	52, // 11: postern.cluster.v1.AskRequest.query:type_name -> postern.sync.v1.Query
-	25, // 12: postern.cluster.v1.AskResponse.replies:type_name -> postern.cluster.v1.Reply
-	53, // 13: postern.cluster.v1.Reply.answer:type_name -> postern.sync.v1.Answer
-	33, // 14: postern.cluster.v1.IntroduceRequest.node:type_name -> postern.cluster.v1.NodeDescription
-	33, // 15: postern.cluster.v1.IntroduceResponse.node:type_name -> postern.cluster.v1.NodeDescription
-	32, // 16: postern.cluster.v1.NodeDescription.cluster:type_name -> postern.cluster.v1.ClusterIdentity
-	33, // 17: postern.cluster.v1.Greeting.node:type_name -> postern.cluster.v1.NodeDescription
-	32, // 18: postern.cluster.v1.IdentityEntry.cluster:type_name -> postern.cluster.v1.ClusterIdentity
-	40, // 19: postern.cluster.v1.PingRequest.report:type_name -> postern.cluster.v1.LinkReport
-	40, // 20: postern.cluster.v1.PingResponse.report:type_name -> postern.cluster.v1.LinkReport
-	54, // 21: postern.cluster.v1.ProgressResponse.certificates:type_name -> postern.sync.v1.Certificate
-	40, // 22: postern.cluster.v1.ProgressResponse.links:type_name -> postern.cluster.v1.LinkReport
-	55, // 23: postern.cluster.v1.RecordCallRequest.call:type_name -> postern.state.v1.ObservedCall
-	43, // 24: postern.cluster.v1.Peer.Progress:input_type -> postern.cluster.v1.ProgressRequest
-	15, // 25: postern.cluster.v1.Peer.ReadIndex:input_type -> postern.cluster.v1.ReadIndexRequest
-	17, // 26: postern.cluster.v1.Peer.ReportPlaces:input_type -> postern.cluster.v1.ReportPlacesRequest
-	23, // 27: postern.cluster.v1.Peer.Ask:input_type -> postern.cluster.v1.AskRequest
-	26, // 28: postern.cluster.v1.Peer.Join:input_type -> postern.cluster.v1.JoinRequest
-	28, // 29: postern.cluster.v1.Peer.SetSuffrage:input_type -> postern.cluster.v1.SetSuffrageRequest
-	30, // 30: postern.cluster.v1.Peer.Introduce:input_type -> postern.cluster.v1.IntroduceRequest
-	36, // 31: postern.cluster.v1.Peer.IsMember:input_type -> postern.cluster.v1.IsMemberRequest
-	38, // 32: postern.cluster.v1.Peer.Witness:input_type -> postern.cluster.v1.WitnessRequest
-	41, // 33: postern.cluster.v1.Peer.Ping:input_type -> postern.cluster.v1.PingRequest
-	8,  // 34: postern.cluster.v1.Peer.Forward:input_type -> postern.cluster.v1.ForwardRequest
-	13, // 35: postern.cluster.v1.Peer.Settle:input_type -> postern.cluster.v1.SettleRequest
-	20, // 36: postern.cluster.v1.Peer.RecordUsage:input_type -> postern.cluster.v1.RecordUsageRequest
-	45, // 37: postern.cluster.v1.Peer.RecordCall:input_type -> postern.cluster.v1.RecordCallRequest
-	4,  // 38: postern.cluster.v1.Peer.SaveContent:input_type -> postern.cluster.v1.SaveContentRequest
-	6,  // 39: postern.cluster.v1.Peer.ReadContent:input_type -> postern.cluster.v1.ReadContentRequest
-	0,  // 40: postern.cluster.v1.Peer.HoldContent:input_type -> postern.cluster.v1.HoldContentRequest
-	2,  // 41: postern.cluster.v1.Peer.StateHash:input_type -> postern.cluster.v1.StateHashRequest
-	44, // 42: postern.cluster.v1.Peer.Progress:output_type -> postern.cluster.v1.ProgressResponse
-	16, // 43: postern.cluster.v1.Peer.ReadIndex:output_type -> postern.cluster.v1.ReadIndexResponse
-	19, // 44: postern.cluster.v1.Peer.ReportPlaces:output_type -> postern.cluster.v1.ReportPlacesResponse
-	24, // 45: postern.cluster.v1.Peer.Ask:output_type -> postern.cluster.v1.AskResponse
-	27, // 46: postern.cluster.v1.Peer.Join:output_type -> postern.cluster.v1.JoinResponse
-	29, // 47: postern.cluster.v1.Peer.SetSuffrage:output_type -> postern.cluster.v1.SetSuffrageResponse
-	31, // 48: postern.cluster.v1.Peer.Introduce:output_type -> postern.cluster.v1.IntroduceResponse
-	37, // 49: postern.cluster.v1.Peer.IsMember:output_type -> postern.cluster.v1.IsMemberResponse
-	39, // 50: postern.cluster.v1.Peer.Witness:output_type -> postern.cluster.v1.WitnessResponse
-	42, // 51: postern.cluster.v1.Peer.Ping:output_type -> postern.cluster.v1.PingResponse
-	11, // 52: postern.cluster.v1.Peer.Forward:output_type -> postern.cluster.v1.ForwardResponse
-	14, // 53: postern.cluster.v1.Peer.Settle:output_type -> postern.cluster.v1.SettleResponse
-	22, // 54: postern.cluster.v1.Peer.RecordUsage:output_type -> postern.cluster.v1.RecordUsageResponse
-	46, // 55: postern.cluster.v1.Peer.RecordCall:output_type -> postern.cluster.v1.RecordCallResponse
-	5,  // 56: postern.cluster.v1.Peer.SaveContent:output_type -> postern.cluster.v1.SaveContentResponse
-	7,  // 57: postern.cluster.v1.Peer.ReadContent:output_type -> postern.cluster.v1.ReadContentResponse
-	1,  // 58: postern.cluster.v1.Peer.HoldContent:output_type -> postern.cluster.v1.HoldContentResponse
-	3,  // 59: postern.cluster.v1.Peer.StateHash:output_type -> postern.cluster.v1.StateHashResponse
-	42, // [42:60] is the sub-list for method output_type
-	24, // [24:42] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	0,  // 0: postern.cluster.v1.LogEntry.kind:type_name -> postern.cluster.v1.LogEntry.Kind
+	1,  // 1: postern.cluster.v1.KeepLogEntriesRequest.entries:type_name -> postern.cluster.v1.LogEntry
+	1,  // 2: postern.cluster.v1.ReadLogEntriesResponse.entries:type_name -> postern.cluster.v1.LogEntry
+	15, // 3: postern.cluster.v1.ForwardRequest.calls:type_name -> postern.cluster.v1.ForwardedCall
+	16, // 4: postern.cluster.v1.ForwardedCall.metadata:type_name -> postern.cluster.v1.Header
+	18, // 5: postern.cluster.v1.ForwardResponse.answers:type_name -> postern.cluster.v1.ForwardedAnswer
+	16, // 6: postern.cluster.v1.ForwardedAnswer.metadata:type_name -> postern.cluster.v1.Header
+	24, // 7: postern.cluster.v1.ReportPlacesRequest.reports:type_name -> postern.cluster.v1.PlaceReport
+	53, // 8: postern.cluster.v1.ReportPlacesRequest.refused:type_name -> postern.sync.v1.RefusedProcess
+	54, // 9: postern.cluster.v1.PlaceReport.rejections:type_name -> postern.sync.v1.Rejection
+	55, // 10: postern.cluster.v1.PlaceReport.pending:type_name -> postern.sync.v1.Pending
+	27, // 11: postern.cluster.v1.RecordUsageRequest.reports:type_name -> postern.cluster.v1.EdgeUsage
+	56, // 12: postern.cluster.v1.EdgeUsage.usage:type_name -> postern.edge.v1.Usage
+	57, // 13: postern.cluster.v1.AskRequest.domain:type_name -> postern.sync.v1.Domain
+	58, // 14: postern.cluster.v1.AskRequest.query:type_name -> postern.sync.v1.Query
+	31, // 15: postern.cluster.v1.AskResponse.replies:type_name -> postern.cluster.v1.Reply
+	59, // 16: postern.cluster.v1.Reply.answer:type_name -> postern.sync.v1.Answer
+	39, // 17: postern.cluster.v1.IntroduceRequest.node:type_name -> postern.cluster.v1.NodeDescription
+	39, // 18: postern.cluster.v1.IntroduceResponse.node:type_name -> postern.cluster.v1.NodeDescription
+	38, // 19: postern.cluster.v1.NodeDescription.cluster:type_name -> postern.cluster.v1.ClusterIdentity
+	39, // 20: postern.cluster.v1.Greeting.node:type_name -> postern.cluster.v1.NodeDescription
+	38, // 21: postern.cluster.v1.IdentityEntry.cluster:type_name -> postern.cluster.v1.ClusterIdentity
+	46, // 22: postern.cluster.v1.PingRequest.report:type_name -> postern.cluster.v1.LinkReport
+	46, // 23: postern.cluster.v1.PingResponse.report:type_name -> postern.cluster.v1.LinkReport
+	60, // 24: postern.cluster.v1.ProgressResponse.certificates:type_name -> postern.sync.v1.Certificate
+	46, // 25: postern.cluster.v1.ProgressResponse.links:type_name -> postern.cluster.v1.LinkReport
+	61, // 26: postern.cluster.v1.RecordCallRequest.call:type_name -> postern.state.v1.ObservedCall
+	49, // 27: postern.cluster.v1.Peer.Progress:input_type -> postern.cluster.v1.ProgressRequest
+	21, // 28: postern.cluster.v1.Peer.ReadIndex:input_type -> postern.cluster.v1.ReadIndexRequest
+	23, // 29: postern.cluster.v1.Peer.ReportPlaces:input_type -> postern.cluster.v1.ReportPlacesRequest
+	29, // 30: postern.cluster.v1.Peer.Ask:input_type -> postern.cluster.v1.AskRequest
+	32, // 31: postern.cluster.v1.Peer.Join:input_type -> postern.cluster.v1.JoinRequest
+	34, // 32: postern.cluster.v1.Peer.SetSuffrage:input_type -> postern.cluster.v1.SetSuffrageRequest
+	36, // 33: postern.cluster.v1.Peer.Introduce:input_type -> postern.cluster.v1.IntroduceRequest
+	42, // 34: postern.cluster.v1.Peer.IsMember:input_type -> postern.cluster.v1.IsMemberRequest
+	44, // 35: postern.cluster.v1.Peer.Witness:input_type -> postern.cluster.v1.WitnessRequest
+	47, // 36: postern.cluster.v1.Peer.Ping:input_type -> postern.cluster.v1.PingRequest
+	14, // 37: postern.cluster.v1.Peer.Forward:input_type -> postern.cluster.v1.ForwardRequest
+	19, // 38: postern.cluster.v1.Peer.Settle:input_type -> postern.cluster.v1.SettleRequest
+	26, // 39: postern.cluster.v1.Peer.RecordUsage:input_type -> postern.cluster.v1.RecordUsageRequest
+	51, // 40: postern.cluster.v1.Peer.RecordCall:input_type -> postern.cluster.v1.RecordCallRequest
+	10, // 41: postern.cluster.v1.Peer.SaveContent:input_type -> postern.cluster.v1.SaveContentRequest
+	12, // 42: postern.cluster.v1.Peer.ReadContent:input_type -> postern.cluster.v1.ReadContentRequest
+	6,  // 43: postern.cluster.v1.Peer.HoldContent:input_type -> postern.cluster.v1.HoldContentRequest
+	8,  // 44: postern.cluster.v1.Peer.StateHash:input_type -> postern.cluster.v1.StateHashRequest
+	2,  // 45: postern.cluster.v1.Peer.KeepLogEntries:input_type -> postern.cluster.v1.KeepLogEntriesRequest
+	4,  // 46: postern.cluster.v1.Peer.ReadLogEntries:input_type -> postern.cluster.v1.ReadLogEntriesRequest
+	50, // 47: postern.cluster.v1.Peer.Progress:output_type -> postern.cluster.v1.ProgressResponse
+	22, // 48: postern.cluster.v1.Peer.ReadIndex:output_type -> postern.cluster.v1.ReadIndexResponse
+	25, // 49: postern.cluster.v1.Peer.ReportPlaces:output_type -> postern.cluster.v1.ReportPlacesResponse
+	30, // 50: postern.cluster.v1.Peer.Ask:output_type -> postern.cluster.v1.AskResponse
+	33, // 51: postern.cluster.v1.Peer.Join:output_type -> postern.cluster.v1.JoinResponse
+	35, // 52: postern.cluster.v1.Peer.SetSuffrage:output_type -> postern.cluster.v1.SetSuffrageResponse
+	37, // 53: postern.cluster.v1.Peer.Introduce:output_type -> postern.cluster.v1.IntroduceResponse
+	43, // 54: postern.cluster.v1.Peer.IsMember:output_type -> postern.cluster.v1.IsMemberResponse
+	45, // 55: postern.cluster.v1.Peer.Witness:output_type -> postern.cluster.v1.WitnessResponse
+	48, // 56: postern.cluster.v1.Peer.Ping:output_type -> postern.cluster.v1.PingResponse
+	17, // 57: postern.cluster.v1.Peer.Forward:output_type -> postern.cluster.v1.ForwardResponse
+	20, // 58: postern.cluster.v1.Peer.Settle:output_type -> postern.cluster.v1.SettleResponse
+	28, // 59: postern.cluster.v1.Peer.RecordUsage:output_type -> postern.cluster.v1.RecordUsageResponse
+	52, // 60: postern.cluster.v1.Peer.RecordCall:output_type -> postern.cluster.v1.RecordCallResponse
+	11, // 61: postern.cluster.v1.Peer.SaveContent:output_type -> postern.cluster.v1.SaveContentResponse
+	13, // 62: postern.cluster.v1.Peer.ReadContent:output_type -> postern.cluster.v1.ReadContentResponse
+	7,  // 63: postern.cluster.v1.Peer.HoldContent:output_type -> postern.cluster.v1.HoldContentResponse
+	9,  // 64: postern.cluster.v1.Peer.StateHash:output_type -> postern.cluster.v1.StateHashResponse
+	3,  // 65: postern.cluster.v1.Peer.KeepLogEntries:output_type -> postern.cluster.v1.KeepLogEntriesResponse
+	5,  // 66: postern.cluster.v1.Peer.ReadLogEntries:output_type -> postern.cluster.v1.ReadLogEntriesResponse
+	47, // [47:67] is the sub-list for method output_type
+	27, // [27:47] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_postern_cluster_v1_cluster_proto_init() }
@@ -3050,13 +3418,14 @@ func file_postern_cluster_v1_cluster_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_cluster_v1_cluster_proto_rawDesc), len(file_postern_cluster_v1_cluster_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   47,
+			NumEnums:      1,
+			NumMessages:   52,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
 		GoTypes:           file_postern_cluster_v1_cluster_proto_goTypes,
 		DependencyIndexes: file_postern_cluster_v1_cluster_proto_depIdxs,
+		EnumInfos:         file_postern_cluster_v1_cluster_proto_enumTypes,
 		MessageInfos:      file_postern_cluster_v1_cluster_proto_msgTypes,
 	}.Build()
 	File_postern_cluster_v1_cluster_proto = out.File

@@ -21,24 +21,26 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Peer_Progress_FullMethodName     = "/postern.cluster.v1.Peer/Progress"
-	Peer_ReadIndex_FullMethodName    = "/postern.cluster.v1.Peer/ReadIndex"
-	Peer_ReportPlaces_FullMethodName = "/postern.cluster.v1.Peer/ReportPlaces"
-	Peer_Ask_FullMethodName          = "/postern.cluster.v1.Peer/Ask"
-	Peer_Join_FullMethodName         = "/postern.cluster.v1.Peer/Join"
-	Peer_SetSuffrage_FullMethodName  = "/postern.cluster.v1.Peer/SetSuffrage"
-	Peer_Introduce_FullMethodName    = "/postern.cluster.v1.Peer/Introduce"
-	Peer_IsMember_FullMethodName     = "/postern.cluster.v1.Peer/IsMember"
-	Peer_Witness_FullMethodName      = "/postern.cluster.v1.Peer/Witness"
-	Peer_Ping_FullMethodName         = "/postern.cluster.v1.Peer/Ping"
-	Peer_Forward_FullMethodName      = "/postern.cluster.v1.Peer/Forward"
-	Peer_Settle_FullMethodName       = "/postern.cluster.v1.Peer/Settle"
-	Peer_RecordUsage_FullMethodName  = "/postern.cluster.v1.Peer/RecordUsage"
-	Peer_RecordCall_FullMethodName   = "/postern.cluster.v1.Peer/RecordCall"
-	Peer_SaveContent_FullMethodName  = "/postern.cluster.v1.Peer/SaveContent"
-	Peer_ReadContent_FullMethodName  = "/postern.cluster.v1.Peer/ReadContent"
-	Peer_HoldContent_FullMethodName  = "/postern.cluster.v1.Peer/HoldContent"
-	Peer_StateHash_FullMethodName    = "/postern.cluster.v1.Peer/StateHash"
+	Peer_Progress_FullMethodName       = "/postern.cluster.v1.Peer/Progress"
+	Peer_ReadIndex_FullMethodName      = "/postern.cluster.v1.Peer/ReadIndex"
+	Peer_ReportPlaces_FullMethodName   = "/postern.cluster.v1.Peer/ReportPlaces"
+	Peer_Ask_FullMethodName            = "/postern.cluster.v1.Peer/Ask"
+	Peer_Join_FullMethodName           = "/postern.cluster.v1.Peer/Join"
+	Peer_SetSuffrage_FullMethodName    = "/postern.cluster.v1.Peer/SetSuffrage"
+	Peer_Introduce_FullMethodName      = "/postern.cluster.v1.Peer/Introduce"
+	Peer_IsMember_FullMethodName       = "/postern.cluster.v1.Peer/IsMember"
+	Peer_Witness_FullMethodName        = "/postern.cluster.v1.Peer/Witness"
+	Peer_Ping_FullMethodName           = "/postern.cluster.v1.Peer/Ping"
+	Peer_Forward_FullMethodName        = "/postern.cluster.v1.Peer/Forward"
+	Peer_Settle_FullMethodName         = "/postern.cluster.v1.Peer/Settle"
+	Peer_RecordUsage_FullMethodName    = "/postern.cluster.v1.Peer/RecordUsage"
+	Peer_RecordCall_FullMethodName     = "/postern.cluster.v1.Peer/RecordCall"
+	Peer_SaveContent_FullMethodName    = "/postern.cluster.v1.Peer/SaveContent"
+	Peer_ReadContent_FullMethodName    = "/postern.cluster.v1.Peer/ReadContent"
+	Peer_HoldContent_FullMethodName    = "/postern.cluster.v1.Peer/HoldContent"
+	Peer_StateHash_FullMethodName      = "/postern.cluster.v1.Peer/StateHash"
+	Peer_KeepLogEntries_FullMethodName = "/postern.cluster.v1.Peer/KeepLogEntries"
+	Peer_ReadLogEntries_FullMethodName = "/postern.cluster.v1.Peer/ReadLogEntries"
 )
 
 // PeerClient is the client API for Peer service.
@@ -94,6 +96,10 @@ type PeerClient interface {
 	HoldContent(ctx context.Context, in *HoldContentRequest, opts ...grpc.CallOption) (*HoldContentResponse, error)
 	// StateHash returns the hash of this node's state.
 	StateHash(ctx context.Context, in *StateHashRequest, opts ...grpc.CallOption) (*StateHashResponse, error)
+	// KeepLogEntries adds entries of CloudWatch Logs to this node's memory.
+	KeepLogEntries(ctx context.Context, in *KeepLogEntriesRequest, opts ...grpc.CallOption) (*KeepLogEntriesResponse, error)
+	// ReadLogEntries returns all entries of CloudWatch Logs in this node's memory, unless the caller has the same ones.
+	ReadLogEntries(ctx context.Context, in *ReadLogEntriesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ReadLogEntriesResponse], error)
 }
 
 type peerClient struct {
@@ -302,6 +308,35 @@ func (c *peerClient) StateHash(ctx context.Context, in *StateHashRequest, opts .
 	return out, nil
 }
 
+func (c *peerClient) KeepLogEntries(ctx context.Context, in *KeepLogEntriesRequest, opts ...grpc.CallOption) (*KeepLogEntriesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(KeepLogEntriesResponse)
+	err := c.cc.Invoke(ctx, Peer_KeepLogEntries_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *peerClient) ReadLogEntries(ctx context.Context, in *ReadLogEntriesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ReadLogEntriesResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Peer_ServiceDesc.Streams[4], Peer_ReadLogEntries_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[ReadLogEntriesRequest, ReadLogEntriesResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Peer_ReadLogEntriesClient = grpc.ServerStreamingClient[ReadLogEntriesResponse]
+
 // PeerServer is the server API for Peer service.
 // All implementations must embed UnimplementedPeerServer
 // for forward compatibility.
@@ -355,6 +390,10 @@ type PeerServer interface {
 	HoldContent(context.Context, *HoldContentRequest) (*HoldContentResponse, error)
 	// StateHash returns the hash of this node's state.
 	StateHash(context.Context, *StateHashRequest) (*StateHashResponse, error)
+	// KeepLogEntries adds entries of CloudWatch Logs to this node's memory.
+	KeepLogEntries(context.Context, *KeepLogEntriesRequest) (*KeepLogEntriesResponse, error)
+	// ReadLogEntries returns all entries of CloudWatch Logs in this node's memory, unless the caller has the same ones.
+	ReadLogEntries(*ReadLogEntriesRequest, grpc.ServerStreamingServer[ReadLogEntriesResponse]) error
 	mustEmbedUnimplementedPeerServer()
 }
 
@@ -418,6 +457,12 @@ func (UnimplementedPeerServer) HoldContent(context.Context, *HoldContentRequest)
 }
 func (UnimplementedPeerServer) StateHash(context.Context, *StateHashRequest) (*StateHashResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method StateHash not implemented")
+}
+func (UnimplementedPeerServer) KeepLogEntries(context.Context, *KeepLogEntriesRequest) (*KeepLogEntriesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method KeepLogEntries not implemented")
+}
+func (UnimplementedPeerServer) ReadLogEntries(*ReadLogEntriesRequest, grpc.ServerStreamingServer[ReadLogEntriesResponse]) error {
+	return status.Error(codes.Unimplemented, "method ReadLogEntries not implemented")
 }
 func (UnimplementedPeerServer) mustEmbedUnimplementedPeerServer() {}
 func (UnimplementedPeerServer) testEmbeddedByValue()              {}
@@ -724,6 +769,35 @@ func _Peer_StateHash_Handler(srv interface{}, ctx context.Context, dec func(inte
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Peer_KeepLogEntries_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(KeepLogEntriesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServer).KeepLogEntries(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Peer_KeepLogEntries_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServer).KeepLogEntries(ctx, req.(*KeepLogEntriesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Peer_ReadLogEntries_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(ReadLogEntriesRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(PeerServer).ReadLogEntries(m, &grpc.GenericServerStream[ReadLogEntriesRequest, ReadLogEntriesResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Peer_ReadLogEntriesServer = grpc.ServerStreamingServer[ReadLogEntriesResponse]
+
 // Peer_ServiceDesc is the grpc.ServiceDesc for Peer service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -787,6 +861,10 @@ var Peer_ServiceDesc = grpc.ServiceDesc{
 			MethodName: "StateHash",
 			Handler:    _Peer_StateHash_Handler,
 		},
+		{
+			MethodName: "KeepLogEntries",
+			Handler:    _Peer_KeepLogEntries_Handler,
+		},
 	},
 	Streams: []grpc.StreamDesc{
 		{
@@ -809,6 +887,11 @@ var Peer_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "ReadContent",
 			Handler:       _Peer_ReadContent_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "ReadLogEntries",
+			Handler:       _Peer_ReadLogEntries_Handler,
 			ServerStreams: true,
 		},
 	},
