@@ -66,6 +66,8 @@ type Config struct {
 	// Binary is the path of the postern binary, which is used to run programs inside a VPC. If it is empty,
 	// the current executable is used.
 	Binary string
+	// Environment is the environment of the experiment's programs, from package clientenv.
+	Environment []string
 	// Enter places the program of the experiment's client.
 	Enter userprogram.Enter
 	Watch func(phase runner.Phase, r *runner.Run, ended bool)
@@ -292,7 +294,7 @@ func runOnProcesses(ctx, asked context.Context, cfg Config, s clusterUnderTest, 
 			Changed:      shown.setJournal,
 			BeginCleanUp: s.BeginCleanUp,
 			Inside:       s.VPCAccess(cfg.Binary),
-			Environment:  s.Environment(cfg.Binary),
+			Environment:  s.Environment(cfg.Environment, cfg.Binary),
 			WatchTraffic: func(ctx context.Context) func() {
 				startOutageWatch(ctx)
 				return s.startRecordingUserTraffic(ctx, cfg.Experiment)

@@ -6,7 +6,6 @@
 package lab
 
 import (
-	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -107,31 +106,10 @@ func (l *Lab) VPCAccess(binary string) runner.VPCAccess {
 	return runner.VPCAccess{Command: []string{binary, "vpc", "exec", "--api", "http://" + a.API}, Proxy: a.Proxy, CA: l.caPath()}
 }
 
-// Environment returns the environment of the experiment's programs, which points AWS clients at the
-// cluster. It includes a dummy access key for clients that require one; the cluster accepts any key.
-// POSTERN is the path of the postern binary, which finds the same cluster.
-func (l *Lab) Environment(binary string) []string {
-	return slices.Concat(
-		[]string{"AWS_ACCESS_KEY_ID=test", "AWS_SECRET_ACCESS_KEY=test"},
-		EnvironmentFor("http://"+l.client.State.Addresses.API, binary),
-		[]string{processes.DirVariable + "=" + l.client.Dir},
-	)
-}
-
-// EnvironmentFor is like Lab.Environment for any cluster, whose API has the given URL. It adds no access key.
-func EnvironmentFor(url, binary string) []string {
-	region := cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), "us-west-2")
-	// Remove the variables that would override AWS_ENDPOINT_URL.
-	own := slices.DeleteFunc(os.Environ(), func(variable string) bool {
-		return strings.HasPrefix(variable, "AWS_ENDPOINT_URL_") || strings.HasPrefix(variable, "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS=")
-	})
-	return append(own,
-		"AWS_REGION="+region,
-		"AWS_DEFAULT_REGION="+region,
-		"AWS_ENDPOINT_URL="+url,
-		"POSTERN_API="+url,
-		"POSTERN="+binary,
-	)
+// Environment completes the environment of the experiment's programs. POSTERN is the path of the postern binary, which finds the
+// same cluster.
+func (l *Lab) Environment(base []string, binary string) []string {
+	return append(slices.Clip(base), "POSTERN="+binary, processes.DirVariable+"="+l.client.Dir)
 }
 
 // RootCAs returns the CA of the cluster.

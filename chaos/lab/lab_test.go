@@ -1,11 +1,13 @@
 package lab
 
 import (
+	"os"
 	"os/exec"
 	"runtime"
 	"testing"
 
 	"github.com/posternhq/postern/deploy/processes"
+	"github.com/posternhq/postern/internal/aws/clientenv"
 )
 
 // Any command that a program runs finds the experiment's cluster, whichever cluster the user's environment
@@ -20,7 +22,12 @@ func TestEnvironment(t *testing.T) {
 	l := Lab{client: &processes.Client{Dir: "/own", State: &processes.State{}}}
 	l.client.State.Addresses.API = "own:1"
 	look := exec.Command("sh", "-c", "echo $POSTERN_CLUSTER_DIR $POSTERN_API $AWS_ENDPOINT_URL $POSTERN$AWS_ENDPOINT_URL_LAMBDA")
-	look.Env = l.Environment("postern")
+	base, err := clientenv.New(os.Environ(), clientenv.Cluster{URLs: []string{"http://own:1"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer base.Close()
+	look.Env = l.Environment(base.Variables.List(), "postern")
 	got, err := look.Output()
 	if want := "/own http://own:1 http://own:1 postern\n"; err != nil || string(got) != want {
 		t.Errorf("%s, %v, want %s", got, err, want)

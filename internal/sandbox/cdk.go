@@ -115,8 +115,8 @@ func (c *cdk) findCaller(ctx context.Context) (profile, error) {
 	if err := c.useProfile(ctx, cmp.Or(named, c.env["AWS_PROFILE"])); err != nil {
 		return profile{}, err
 	}
-	selected := c.readProfiles(c.env)[cmp.Or(named, c.env.profile())]
-	region := cmp.Or(cmp.Or(flagValues(c.args, "region")...), c.env.region(), selected.region)
+	selected := c.readProfiles(c.env)[cmp.Or(named, c.env.Profile())]
+	region := cmp.Or(cmp.Or(flagValues(c.args, "region")...), c.env.Region(), selected.region)
 	key := selected.key()
 	if named == "" {
 		key = cmp.Or(c.env["AWS_ACCESS_KEY_ID"], key)
@@ -212,7 +212,7 @@ func (c *cdk) callCluster(ctx context.Context, input string, header http.Header)
 
 func (c *cdk) process(ctx context.Context, env environment, args ...string) *exec.Cmd {
 	process := exec.CommandContext(ctx, c.command[0], slices.Concat(c.command[1:], args)...)
-	process.Env = env.list()
+	process.Env = env.List()
 	process.WaitDelay = outputDelay
 	return process
 }

@@ -1,55 +1,21 @@
 package sandbox
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
+
+	"github.com/posternhq/postern/internal/aws/clientenv"
 )
 
-// environment maps the names of variables to their values.
-type environment map[string]string
+type environment = clientenv.Variables
 
-func parseEnvironment(list []string) environment {
-	env := environment{}
-	for _, entry := range list {
-		name, value, _ := strings.Cut(entry, "=")
-		if runtime.GOOS == "windows" {
-			name = strings.ToUpper(name)
-		}
-		env[name] = value
-	}
-	return env
-}
-
-func (e environment) list() (list []string) {
-	for _, name := range slices.Sorted(maps.Keys(e)) {
-		list = append(list, name+"="+e[name])
-	}
-	return list
-}
-
-func (e environment) home() string { return cmp.Or(e["HOME"], e["USERPROFILE"]) }
-
-func (e environment) profile() string {
-	return cmp.Or(e["AWS_PROFILE"], e["AWS_DEFAULT_PROFILE"], "default")
-}
-
-func (e environment) region() string { return cmp.Or(e["AWS_REGION"], e["AWS_DEFAULT_REGION"]) }
-
-func (e environment) deletePrefixes(prefixes ...string) {
-	maps.DeleteFunc(e, func(name, _ string) bool {
-		return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(strings.ToUpper(name), prefix) })
-	})
-}
-
-// lookPath finds a program as a shell with this environment would in a working directory.
-func (e environment) lookPath(dir, program string) (string, error) {
+// lookPath finds a program as a shell with the given environment would in a working directory.
+func lookPath(e environment, dir, program string) (string, error) {
 	if filepath.Base(program) != program {
 		return exec.LookPath(absolute(dir, program))
 	}
@@ -68,9 +34,9 @@ func (s *Sandbox) isolate(user environment, secrets secrets, profiles profiles) 
 	for name, value := range user {
 		env[name] = secrets.replace(s.redirect(value))
 	}
-	env.deletePrefixes("AWS_", "AMAZON_", "EC2_", "BOTO_", "TF_AWS_", "POSTERN_", "CDK_DEFAULT_", "CDK_HOME", "CDK_CONTEXT_JSON",
+	env.DeletePrefixes("AWS_", "AMAZON_", "EC2_", "BOTO_", "TF_AWS_", "POSTERN_", "CDK_DEFAULT_", "CDK_HOME", "CDK_CONTEXT_JSON",
 		"ACTIONS_ID_TOKEN_", "TF_REATTACH_PROVIDERS", "PULUMI_", "OLDPWD")
-	env.deletePrefixes(slices.Collect(maps.Keys(baseDirectories))...)
+	env.DeletePrefixes(slices.Collect(maps.Keys(baseDirectories))...)
 	s.setEndpoint(env)
 	// Regions and keys in variables take precedence over those of a profile, so none are added that could hide one.
 	for _, name := range []string{"AWS_REGION", "AWS_DEFAULT_REGION", "AWS_PROFILE", "AWS_DEFAULT_PROFILE"} {
@@ -78,7 +44,7 @@ func (s *Sandbox) isolate(user environment, secrets secrets, profiles profiles) 
 			env[name] = user[name]
 		}
 	}
-	if profiles.shareAccount() && user.profile() == "default" {
+	if profiles.shareAccount() && user.Profile() == "default" {
 		s.DefaultKey = profiles["default"].key()
 		env["AWS_ACCESS_KEY_ID"] = s.DefaultKey
 		env["AWS_SECRET_ACCESS_KEY"] = placeholderKey
@@ -94,7 +60,7 @@ func (s *Sandbox) isolate(user environment, secrets secrets, profiles profiles) 
 		"CDK_DISABLE_CLI_TELEMETRY": "true",
 		"CDK_DISABLE_VERSION_CHECK": "true",
 	})
-	env = parseEnvironment(s.guard.Environment(env.list()))
+	env = clientenv.Parse(s.guard.Environment(env.List()))
 	s.Proxy = maps.Clone(env)
 	maps.DeleteFunc(s.Proxy, func(name, _ string) bool {
 		return name != "AWS_CA_BUNDLE" && !strings.HasSuffix(strings.ToUpper(name), "_PROXY")
@@ -105,16 +71,7 @@ func (s *Sandbox) isolate(user environment, secrets secrets, profiles profiles) 
 
 // setEndpoint sends all of AWS's services to the cluster, and hides the user's files and the metadata services.
 func (l *layout) setEndpoint(env environment) {
-	env.deletePrefixes("AWS_ENDPOINT_URL", "AWS_IGNORE_CONFIGURED_", "AWS_CONTAINER_", "AWS_WEB_IDENTITY_", "AWS_USE_", "TF_AWS_")
-	maps.DeleteFunc(env, func(name, _ string) bool {
-		return strings.HasPrefix(name, "AWS_") && strings.HasSuffix(name, "_ENDPOINT")
-	})
-	maps.Copy(env, environment{
-		"AWS_ENDPOINT_URL":            l.Endpoint,
-		"AWS_CONFIG_FILE":             l.configFile(),
-		"AWS_SHARED_CREDENTIALS_FILE": l.credentialsFile(),
-		"AWS_EC2_METADATA_DISABLED":   "true",
-		"HOME":                        l.path("home"),
-		"USERPROFILE":                 l.path("home"),
-	})
+	env.Redirect(l.Endpoint, l.configFile(), l.credentialsFile())
+	env["HOME"] = l.path("home")
+	env["USERPROFILE"] = l.path("home")
 }

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/posternhq/postern/internal/aws/clientenv"
 	"github.com/posternhq/postern/internal/pattern"
 )
 
@@ -94,7 +95,7 @@ var repositoryVariables = []string{"GIT_DIR", "GIT_WORK_TREE", "GIT_COMMON_DIR",
 
 // refusePushes covers the repositories that the command clones, too.
 func (s *Sandbox) refusePushes() error {
-	s.env.deletePrefixes(repositoryVariables...)
+	s.env.DeletePrefixes(repositoryVariables...)
 	// The variable is usually unset, which counts as 0.
 	count, _ := strconv.Atoi(s.env["GIT_CONFIG_COUNT"])
 	s.env[fmt.Sprint("GIT_CONFIG_KEY_", count)] = "url." + noPushURL + ".pushInsteadOf"
@@ -106,8 +107,8 @@ func (s *Sandbox) refusePushes() error {
 
 // ignoredPaths returns the files and directories that Git ignores in all checkouts.
 func (c *copier) ignoredPaths(ctx context.Context) map[string]bool {
-	env := parseEnvironment(os.Environ())
-	env.deletePrefixes(repositoryVariables...)
+	env := clientenv.Parse(os.Environ())
+	env.DeletePrefixes(repositoryVariables...)
 	// With --project, the project may be only a part of a checkout.
 	dirs := map[string]bool{c.Project: true}
 	for _, k := range c.checkouts {
@@ -117,7 +118,7 @@ func (c *copier) ignoredPaths(ctx context.Context) map[string]bool {
 	for dir := range dirs {
 		list := exec.CommandContext(ctx, "git", "ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--directory")
 		list.Dir = dir
-		list.Env = env.list()
+		list.Env = env.List()
 		// Without Git or a repository, nothing is ignored.
 		names, _ := list.Output()
 		for name := range strings.SplitSeq(string(names), "\x00") {

@@ -7,18 +7,17 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
-	"github.com/posternhq/postern/internal/file/textfile"
+	"github.com/posternhq/postern/internal/aws/clientenv"
 	"github.com/posternhq/postern/internal/pattern"
 )
 
 const (
 	// placeholderKey is the access key of the default account, and every secret key.
-	placeholderKey = "test"
-	defaultRegion  = "us-west-2"
+	placeholderKey = clientenv.PlaceholderKey
+	defaultRegion  = clientenv.DefaultRegion
 )
 
 // profile is all that the command learns about one of the user's profiles. Each field may be empty.
@@ -50,15 +49,15 @@ func (l *layout) credentialsFile() string { return l.path("home", ".aws", "crede
 // readProfiles reads the profiles that an environment leads to. The result contains the default profile and the selected
 // one, and every profile has a region.
 func (l *layout) readProfiles(env environment) profiles {
-	found := readSections(env)
+	found := env.ReadProfiles()
 	if found["default"] == nil {
-		found["default"] = found[env.profile()]
+		found["default"] = found[env.Profile()]
 	}
 	all := profiles{}
-	for _, name := range append(slices.Collect(maps.Keys(found)), env.profile()) {
+	for _, name := range append(slices.Collect(maps.Keys(found)), env.Profile()) {
 		all[name] = profile{
-			account: found.account(name),
-			region:  cmp.Or(found[name]["region"], env.region(), found["default"]["region"], l.Region, defaultRegion),
+			account: accountOf(found, name),
+			region:  cmp.Or(found[name]["region"], env.Region(), found["default"]["region"], l.Region, defaultRegion),
 
 			assumedAccount: l.Account,
 		}
@@ -66,76 +65,15 @@ func (l *layout) readProfiles(env environment) profiles {
 	return all
 }
 
-// readAWSFiles returns the content of the user's files of settings and credentials.
-func readAWSFiles(env environment) (texts []string) {
-	for _, path := range []string{
-		cmp.Or(env["AWS_CONFIG_FILE"], "~/.aws/config"), cmp.Or(env["AWS_SHARED_CREDENTIALS_FILE"], "~/.aws/credentials"),
-	} {
-		if rest, found := strings.CutPrefix(path, "~/"); found {
-			path = filepath.Join(env.home(), rest)
-		}
-		// The file need not exist.
-		text, _ := textfile.Read(path)
-		texts = append(texts, string(text))
-	}
-	return texts
-}
-
-// sections maps the names of profiles to their settings.
-type sections map[string]map[string]string
-
-func readSections(env environment) sections {
-	found := sections{}
-	for _, text := range readAWSFiles(env) {
-		found.parse(text)
-	}
-	return found
-}
-
-var settingLine = pattern.Lazy(`^(\w+)\s*[=:]\s*(.*?)(\s+[#;].*)?$`)
-
-func (s sections) parse(text string) {
-	var current map[string]string
-	for line := range strings.Lines(text) {
-		line = strings.TrimSpace(line)
-		if setting := settingLine().FindStringSubmatch(line); setting != nil && current != nil {
-			current[strings.ToLower(setting[1])] = setting[2]
-		}
-		name, isHeader := parseHeader(line)
-		if !isHeader {
-			continue
-		}
-		if name == "" {
-			current = nil
-			continue
-		}
-		if s[name] == nil {
-			s[name] = map[string]string{}
-		}
-		current = s[name]
-	}
-}
-
-// parseHeader returns the profile whose section a line begins. The name is empty for another kind of section.
-func parseHeader(line string) (name string, isHeader bool) {
-	header, isHeader := strings.CutPrefix(strings.TrimSpace(line), "[")
-	header, _, _ = strings.Cut(strings.TrimSpace(header), "]")
-	if !isHeader || strings.HasPrefix(header, "sso-session ") || strings.HasPrefix(header, "services ") {
-		return "", isHeader
-	}
-	return strings.Trim(strings.TrimPrefix(header, "profile "), ` "'`), true
-}
-
 // insertKeys gives each profile in a project's own file of credentials the key of its account, in place of placeholderKey.
 func (p profiles) insertKeys(text string) string {
 	var edited strings.Builder
 	var current profile
 	for line := range strings.Lines(text) {
-		if name, isHeader := parseHeader(line); isHeader {
+		if name, isHeader := clientenv.ParseHeader(line); isHeader {
 			current = p[name]
 		}
-		setting := settingLine().FindStringSubmatch(strings.TrimSpace(line))
-		if setting != nil && strings.EqualFold(setting[1], "aws_access_key_id") && setting[2] == placeholderKey {
+		if name, value := clientenv.ParseSetting(line); name == "aws_access_key_id" && value == placeholderKey {
 			line = strings.Replace(line, placeholderKey, current.key(), 1)
 		}
 		edited.WriteString(line)
@@ -152,8 +90,8 @@ var accountSettings = []string{
 
 var accountID = pattern.Lazy(`(?:^|::|[\s="'])(\d{12})\b`)
 
-// account returns the account of a profile, or "".
-func (s sections) account(name string) string {
+// accountOf returns the account of a profile, or "".
+func accountOf(s clientenv.Profiles, name string) string {
 	// A process such as aws-vault exec prod --json returns the credentials of another profile.
 	arguments := strings.Fields(strings.ReplaceAll(s[name]["credential_process"], "=", " "))
 	for _, source := range append([]string{name}, arguments...) {
@@ -174,20 +112,14 @@ func (l *layout) addProfiles(ctx context.Context, all profiles) error {
 		return err
 	}
 	defer unlock()
-	existing := readSections(l.ownFiles())
+	existing := l.ownFiles().ReadProfiles()
 	var config, credentials strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		header := "profile " + name
-		switch {
-		case existing[name] != nil:
+		if existing[name] != nil {
 			continue
-		case name == "default":
-			header = name
-		case strings.Contains(name, " "):
-			header = `profile "` + name + `"`
 		}
 		p := all[name]
-		fmt.Fprintf(&config, "\n[%s]\nregion = %s\nendpoint_url = %s\n", header, p.region, l.Endpoint)
+		fmt.Fprintf(&config, "\n%s\nregion = %s\nendpoint_url = %s\n", clientenv.ConfigHeader(name), p.region, l.Endpoint)
 		fmt.Fprintf(&credentials, "\n[%s]\naws_access_key_id = %s\naws_secret_access_key = %s\n", name, p.key(), placeholderKey)
 		if p.account != "" {
 			fmt.Fprintf(&config, "aws_account_id = %s\n", p.account)
@@ -228,7 +160,7 @@ func (l *layout) useProfile(ctx context.Context, name string) error {
 
 // reportUnknownProfile warns if the selected profile does not exist. That is no error, because a CI job often has no profiles.
 func (s *Sandbox) reportUnknownProfile(user environment, all profiles) {
-	if name := user.profile(); name != "default" && readSections(user)[name] == nil {
+	if name := user.Profile(); name != "default" && user.ReadProfiles()[name] == nil {
 		fmt.Fprintf(s.config.Log, "Warning: you have no profile %q, so it stands for the default account in %s.\n", name, all[name].region)
 	}
 }

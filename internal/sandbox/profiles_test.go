@@ -30,7 +30,7 @@ credential_process = aws-vault exec sso --json
 	if got := new(layout).readProfiles(s.env); !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
-	if s.env.profile() != "sso" || s.env.region() != "" || s.env["AWS_ACCESS_KEY_ID"] != "" {
+	if s.env.Profile() != "sso" || s.env.Region() != "" || s.env["AWS_ACCESS_KEY_ID"] != "" {
 		t.Errorf("the variables hide a profile: %v", s.env)
 	}
 }

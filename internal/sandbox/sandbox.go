@@ -22,6 +22,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/posternhq/postern/internal/aws/clientenv"
 	"github.com/posternhq/postern/internal/sandbox/egress"
 )
 
@@ -90,12 +91,12 @@ func (l *layout) path(names ...string) string {
 
 // New copies the project. The caller must call Remove.
 func New(ctx context.Context, config Config) (*Sandbox, error) {
-	user := parseEnvironment(config.Environment)
+	user := clientenv.Parse(config.Environment)
 	dir, err := filepath.EvalSymlinks(config.Dir)
 	if err != nil {
 		return nil, err
 	}
-	project, err := findProject(dir, config.Project, user.home())
+	project, err := findProject(dir, config.Project, user.Home())
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +108,7 @@ func New(ctx context.Context, config Config) (*Sandbox, error) {
 	s.Root = resolve(temporary)
 	s.Project = project
 	s.Copy = s.path("project", filepath.Base(project))
-	s.Home = user.home()
+	s.Home = user.Home()
 	s.Endpoint = config.Endpoint
 	s.Account = config.Account
 	s.Region = config.Region
@@ -195,13 +196,13 @@ const outputDelay = time.Second
 
 // process returns a process that runs in the copy. It looks for the program as a shell in the sandbox would.
 func (s *Sandbox) process(command []string) (*exec.Cmd, error) {
-	program, err := s.env.lookPath(s.dir, command[0])
+	program, err := lookPath(s.env, s.dir, command[0])
 	if err != nil {
 		return nil, err
 	}
 	process := exec.Command(program, command[1:]...)
 	process.Dir = s.dir
-	process.Env = s.env.list()
+	process.Env = s.env.List()
 	process.WaitDelay = outputDelay
 	return process, nil
 }

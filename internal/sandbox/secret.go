@@ -46,7 +46,7 @@ func findSecrets(user environment) secrets {
 	for name, value := range user {
 		add(name, value)
 	}
-	for _, text := range readAWSFiles(user) {
+	for _, text := range user.ReadFiles() {
 		for line := range strings.Lines(text) {
 			name, value, _ := strings.Cut(line, "=")
 			add(name, strings.TrimSpace(value))

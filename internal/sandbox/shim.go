@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/posternhq/postern/internal/aws/clientenv"
 	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/file/lockfile"
 )
@@ -49,7 +50,7 @@ func (l *layout) shimCommand(program string) []string {
 func (s *Sandbox) installShims() error {
 	for tool := range shimmed {
 		// A script may test which of the tools is installed.
-		program, err := s.env.lookPath(s.dir, tool)
+		program, err := lookPath(s.env, s.dir, tool)
 		if err != nil {
 			continue
 		}
@@ -104,7 +105,7 @@ func RunShim(ctx context.Context, args []string, run func(*exec.Cmd) error) erro
 	if err != nil {
 		return err
 	}
-	env := parseEnvironment(os.Environ())
+	env := clientenv.Parse(os.Environ())
 	var call interface {
 		prepare(ctx context.Context, args []string) error
 		execute(ctx context.Context) error

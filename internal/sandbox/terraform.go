@@ -45,7 +45,7 @@ func (t *terraform) prepare(ctx context.Context, args []string) error {
 			"run terraform apply in the module's directory instead, with the unit's inputs as variables")
 	}
 	if toolName(t.program) == "pulumi" {
-		return errors.New("pulumi would use its real state: deploy a new stack to postern dev --strict, and then run postern check")
+		return errors.New("pulumi would use its real state: deploy a new stack to postern dev, and then run postern check")
 	}
 	t.parse(args)
 	if err := t.prepareEnvironment(ctx); err != nil {
@@ -158,14 +158,14 @@ func (t *terraform) prepareEnvironment(ctx context.Context) error {
 		t.env[name] = value
 	}
 	t.dataDir = cmp.Or(t.env["TF_DATA_DIR"], ".terraform")
-	t.env.deletePrefixes("TF_DATA_DIR", "TF_CLOUD_")
+	t.env.DeletePrefixes("TF_DATA_DIR", "TF_CLOUD_")
 	if err := t.importProfiles(ctx, t.env["AWS_CONFIG_FILE"]); err != nil {
 		return err
 	}
 	t.setEndpoint(t.env)
 	// The AWS provider warns if it gets both keys and a profile.
 	if t.env["AWS_ACCESS_KEY_ID"] == t.DefaultKey {
-		t.env.deletePrefixes("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
+		t.env.DeletePrefixes("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
 	}
 	t.env["PWD"] = t.dir
 	return t.useProfile(ctx, t.env["AWS_PROFILE"])
@@ -290,7 +290,7 @@ func (t *terraform) process(ctx context.Context, args ...string) *exec.Cmd {
 	// Terraform receives signals itself, and then stops gracefully.
 	process := exec.CommandContext(context.WithoutCancel(ctx), t.program, args...)
 	process.Dir = t.dir
-	process.Env = t.env.list()
+	process.Env = t.env.List()
 	process.Stderr = os.Stderr
 	return process
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/internal/aws/clientenv"
 	"github.com/posternhq/postern/internal/pki"
 )
 
@@ -148,7 +149,7 @@ func deriveBundle(node pki.Bundle, name, group string) (pki.Bundle, error) {
 		secret := node[pki.SecretAccessKeyName]
 		client[pki.AccessKeyIDName] = id
 		client[pki.SecretAccessKeyName] = secret
-		client["credentials"] = fmt.Appendf(nil, "[default]\naws_access_key_id = %s\naws_secret_access_key = %s\n", id, secret)
+		client["credentials"] = clientenv.CredentialsFile(string(id), string(secret))
 	}
 	return client, nil
 }

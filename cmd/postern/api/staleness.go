@@ -145,7 +145,12 @@ func (c *Staleness) Run(ctx context.Context, g *cli.Globals) error {
 
 // measure runs the measurement that the flags describe.
 func (c *Staleness) measure(ctx context.Context, g *cli.Globals) (result staleness.Result, verdict evidence.Result, err error) {
-	command, err := c.program(g)
+	env, err := c.ProgramEnvironment(ctx)
+	if err != nil {
+		return result, verdict, err
+	}
+	defer env.Close()
+	command, err := c.program(g, env.Variables.List())
 	if err != nil {
 		return result, verdict, err
 	}
@@ -209,7 +214,7 @@ func (c *Staleness) timeout() time.Duration {
 }
 
 // program checks the user's command, and returns a function that runs it.
-func (c *Staleness) program(g *cli.Globals) (func() error, error) {
+func (c *Staleness) program(g *cli.Globals, environment []string) (func() error, error) {
 	command := c.Command
 	if len(command) > 0 && command[0] == "--" {
 		command = command[1:]
@@ -220,15 +225,9 @@ func (c *Staleness) program(g *cli.Globals) (func() error, error) {
 	if _, err := exec.LookPath(command[0]); err != nil {
 		return nil, fmt.Errorf("run %s: %w", command[0], err)
 	}
-	// Without these variables, the command would change the user's real AWS account, or another cluster.
-	var environment []string
-	if os.Getenv("AWS_ENDPOINT_URL") == "" && len(c.API) > 0 {
-		environment = append(environment, "AWS_ENDPOINT_URL="+c.API[0])
-	}
-	environment = append(environment, "POSTERN_API="+strings.Join(c.API, ","))
 	return func() error {
 		run := exec.Command(command[0], command[1:]...)
-		run.Env = append(os.Environ(), environment...)
+		run.Env = environment
 		run.Stdin = g.Stdin
 		run.Stdout = g.Stderr
 		run.Stderr = g.Stderr

@@ -13,7 +13,6 @@ import (
 
 	"github.com/posternhq/postern/chaos"
 	"github.com/posternhq/postern/chaos/application"
-	"github.com/posternhq/postern/chaos/lab"
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/cmd/postern/cli/vpchost"
 	"github.com/posternhq/postern/deploy/processes"
@@ -42,7 +41,6 @@ func openApplication(
 	if cfg.CA, err = api.FetchCA(ctx); err != nil {
 		return nil, nil, err
 	}
-	cfg.Environment = lab.EnvironmentFor(api.API[0], binary)
 	cfg.Exec = []string{binary, "vpc", "exec", "--api", strings.Join(api.API, ","), "--api-ca=" + api.CAFile}
 	if cfg.AWS, err = api.AWS(ctx); err != nil {
 		return nil, nil, err
@@ -52,17 +50,24 @@ func openApplication(
 			return nil, nil, err
 		}
 	}
+	env, err := api.ProgramEnvironment(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	cfg.Environment = append(env.Variables.List(), "POSTERN="+binary)
 	var closeConn func()
 	if cfg.Admin, closeConn, err = api.Admin(); err != nil {
-		return nil, nil, err
+		return nil, nil, errors.Join(err, env.Close())
 	}
 	if app, err = application.Open(ctx, cfg); err != nil {
 		closeConn()
-		return nil, nil, err
+		return nil, nil, errors.Join(err, env.Close())
 	}
 	return app, func() {
 		app.Close()
 		closeConn()
+		// A later command removes a directory that remains.
+		_ = env.Close()
 	}, nil
 }
 

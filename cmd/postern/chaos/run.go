@@ -295,6 +295,12 @@ func (c *onCluster) runOnProcesses(ctx context.Context, g *cli.Globals, text []b
 	if err != nil {
 		return nil, err
 	}
+	env, err := api.ProgramEnvironment(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer env.Close()
+	cfg.Environment = env.Variables.List()
 	cfg.Enter = func(ctx context.Context, place userprogram.Place) (userprogram.Host, error) {
 		shown.say("checking that your program works without a fault")
 		return vpchost.Entrance(g, api)(ctx, place)

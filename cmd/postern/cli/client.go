@@ -46,6 +46,14 @@ type Client struct {
 
 // dial returns a connection; nothing is sent until the first call.
 func (f *Client) dial() (*nodes, error) {
+	caller, err := f.signatures()
+	if err != nil {
+		return nil, err
+	}
+	return f.dialAs(caller)
+}
+
+func (f *Client) dialAs(caller signatures) (*nodes, error) {
 	scheme := ""
 	var addresses []resolver.Address
 	for _, text := range f.API {
@@ -69,10 +77,6 @@ func (f *Client) dial() (*nodes, error) {
 			return nil, err
 		}
 		creds = credentials.NewTLS(config)
-	}
-	caller, err := f.signatures()
-	if err != nil {
-		return nil, err
 	}
 	all := &nodes{}
 	for _, address := range addresses {

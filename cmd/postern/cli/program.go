@@ -11,8 +11,9 @@ import (
 
 // RunProgram runs a program with the input and output of a command, until it ends, and
 // returns its exit code as an error.
-func RunProgram(g *Globals, command []string) error {
+func RunProgram(g *Globals, command, environment []string) error {
 	run := exec.Command(command[0], command[1:]...)
+	run.Env = environment
 	run.Stdin = g.Stdin
 	run.Stdout = g.Stdout
 	run.Stderr = g.Stderr

@@ -55,7 +55,7 @@ func TestReadyFile(t *testing.T) {
 	defer cancel()
 	ended := make(chan error, 1)
 	g := &cli.Globals{Stdout: io.Discard, Stderr: io.Discard}
-	go func() { ended <- c.register(ctx, g, place{"orders", "http://here"}) }()
+	go func() { ended <- c.register(ctx, g, place{"orders", "http://here"}, func() error { return nil }) }()
 	var text []byte
 	poll.Until(t, "the ready file", func() bool {
 		var err error
@@ -73,7 +73,7 @@ func TestReadyFile(t *testing.T) {
 		t.Errorf("the file stays: %v", err)
 	}
 	c.ReadyFile = filepath.Join(t.TempDir(), "none", "orders.json")
-	if err := c.register(t.Context(), g, place{"orders", "http://here"}); err == nil {
+	if err := c.register(t.Context(), g, place{"orders", "http://here"}, func() error { return nil }); err == nil {
 		t.Error("a file in no directory is no error")
 	}
 }
