@@ -47,20 +47,31 @@ func describeHits(ended supervision.Held) string {
 	return cli.Counted(int(ended.Hits), "hit")
 }
 
-// checkHits returns an error if a fault has fewer hits than minHits, or has ended early without any hit. The program's success
-// then proves nothing.
-func checkHits(ended supervision.Held, minHits int64) error {
-	isKnown := ended.ID != "" && ended.KnownHits() != nil
+// checkHits returns an error unless the program has run under the fault, because its success would prove nothing. given is the value
+// of --min-hits, or nil.
+func checkHits(ended supervision.Held, given *int64) error {
+	if ended.EndedBy != "" {
+		return errors.New("the fault ended before the program; if the program resets the cluster, let it add the fault after that reset")
+	}
+	var minHits int64
+	var rule, advice string
 	switch {
-	case minHits > 0 && !isKnown:
-		return fmt.Errorf("--min-hits %d: the fault's hits are unknown", minHits)
+	case given != nil:
+		minHits = *given
+		rule = fmt.Sprint("--min-hits ", minHits)
+	case ended.Fault.CountsHits() && ended.Fault.Effect != fault.Quotas:
+		// Under quotas, only a refused call is a hit, and a correct program has none.
+		minHits = 1
+		rule = "the program must be affected by the fault"
+		advice = "; pass --min-hits 0 to accept that"
+	}
+	switch hits := cli.Counted(int(ended.Hits), "hit"); {
+	case minHits > 0 && (ended.ID == "" || ended.KnownHits() == nil):
+		return fmt.Errorf("%s: the fault's hits are unknown%s", rule, advice)
 	case ended.Hits < minHits && ended.HitsIncomplete:
-		return fmt.Errorf("--min-hits %d: only %s could be counted; a process that stops loses its last second of hits",
-			minHits, cli.Counted(int(ended.Hits), "hit"))
+		return fmt.Errorf("%s: only %s could be counted; a process that stops loses its last second of hits%s", rule, hits, advice)
 	case ended.Hits < minHits:
-		return fmt.Errorf("--min-hits %d: the fault had %s", minHits, cli.Counted(int(ended.Hits), "hit"))
-	case ended.EndedBy != "" && isKnown && ended.Hits == 0:
-		return errors.New("the fault ended before it had any hit; if the program resets the cluster, let it add the fault after that reset")
+		return fmt.Errorf("%s: the fault had %s%s", rule, hits, advice)
 	}
 	return nil
 }

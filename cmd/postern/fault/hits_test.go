@@ -50,20 +50,27 @@ func TestReportOfHits(t *testing.T) {
 func TestWhenHitsFailTheCommand(t *testing.T) {
 	status, _ := fault.Parse("api all status 503")
 	zone, _ := fault.Parse("zone us-west-2a down")
+	quotas, _ := fault.Parse("calls apigateway quotas")
+	none, one, two := new(int64(0)), new(int64(1)), new(int64(2))
 	for name, c := range map[string]struct {
 		ended   supervision.Held
-		minHits int64
+		minHits *int64
 		fails   bool
 	}{
-		"no hits":                    {supervision.Held{ID: "1", Fault: status}, 0, false},
-		"enough hits":                {supervision.Held{ID: "1", Fault: status, Hits: 2}, 2, false},
-		"enough, and maybe more":     {supervision.Held{ID: "1", Fault: status, Hits: 2, HitsIncomplete: true}, 2, false},
-		"too few hits":               {supervision.Held{ID: "1", Fault: status, Hits: 1}, 2, true},
-		"unknown hits":               {supervision.Held{Fault: status}, 1, true},
-		"uncounted hits":             {supervision.Held{ID: "1", Fault: status, IsUncounted: true}, 1, true},
-		"an early end without a hit": {supervision.Held{ID: "1", Fault: status, EndedBy: supervision.Removed}, 0, true},
-		"an early end after a hit":   {supervision.Held{ID: "1", Fault: status, Hits: 1, EndedBy: supervision.Removed}, 1, false},
-		"an early end of a zone":     {supervision.Held{ID: "1", Fault: zone, EndedBy: supervision.Removed}, 0, false},
+		"no hits":                         {supervision.Held{ID: "1", Fault: status}, nil, true},
+		"one hit":                         {supervision.Held{ID: "1", Fault: status, Hits: 1}, nil, false},
+		"no hits are accepted":            {supervision.Held{ID: "1", Fault: status}, none, false},
+		"no hits under quotas":            {supervision.Held{ID: "1", Fault: quotas}, nil, false},
+		"a hit is required under quotas":  {supervision.Held{ID: "1", Fault: quotas}, one, true},
+		"a zone's hits are never counted": {supervision.Held{ID: "1", Fault: zone}, nil, false},
+		"enough hits":                     {supervision.Held{ID: "1", Fault: status, Hits: 2}, two, false},
+		"enough, and maybe more":          {supervision.Held{ID: "1", Fault: status, Hits: 2, HitsIncomplete: true}, two, false},
+		"too few hits":                    {supervision.Held{ID: "1", Fault: status, Hits: 1}, two, true},
+		"unknown hits":                    {supervision.Held{Fault: status}, nil, true},
+		"uncounted hits":                  {supervision.Held{ID: "1", Fault: status, IsUncounted: true}, one, true},
+		"an early end without a hit":      {supervision.Held{ID: "1", Fault: status, EndedBy: supervision.Removed}, none, true},
+		"an early end after a hit":        {supervision.Held{ID: "1", Fault: status, Hits: 1, EndedBy: supervision.Removed}, one, true},
+		"an early end of a zone":          {supervision.Held{ID: "1", Fault: zone, EndedBy: supervision.Removed}, nil, true},
 	} {
 		if err := checkHits(c.ended, c.minHits); (err != nil) != c.fails {
 			t.Errorf("%s: got %v, want an error = %t", name, err, c.fails)

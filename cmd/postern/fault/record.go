@@ -3,6 +3,7 @@ package fault
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -25,6 +26,8 @@ type record struct {
 	fault  fault.Fault
 	added  faults.Active
 	stored *adminv1.DnsFault
+	// holder identifies this command among those that hold identical faults.
+	holder string
 }
 
 // record injects a fault through a node. The fault lasts for --for, or else until it is cleared.
@@ -32,10 +35,12 @@ func (c *addCmd) record(
 	ctx context.Context, g *cli.Globals, client adminv1.AdminClient, wanted fault.Fault,
 ) (supervision.Added, lasting, error) {
 	held := supervision.Held{Fault: wanted, Renewed: c.For == nil}
+	holder := rand.Text()
 	if c.For != nil {
 		held.Left = *c.For
+		holder = ""
 	}
-	added, err := faults.Cluster{Admin: client, IsHolder: held.Renewed}.Add(ctx, wanted, held.Left)
+	added, err := faults.Cluster{Admin: client, Holder: holder}.Add(ctx, wanted, held.Left)
 	if err != nil {
 		return supervision.Added{}, nil, err
 	}
@@ -43,7 +48,7 @@ func (c *addCmd) record(
 		noteSeparateCounts(g, wanted)
 	}
 	held.ID = added.Fault.ID
-	return supervision.Added{Fault: held, Replaced: added.Replaced}, record{client, wanted, added.Fault, added.Record}, nil
+	return supervision.Added{Fault: held, Replaced: added.Replaced}, record{client, wanted, added.Fault, added.Record, holder}, nil
 }
 
 // endPatience is the timeout for clearing stored faults in the control plane before a command exits.
@@ -60,7 +65,7 @@ func (r record) during(ctx context.Context, do func(context.Context) error) (las
 	}
 	ending, stop = context.WithTimeout(context.WithoutCancel(ctx), endPatience)
 	defer stop()
-	_, ended := r.client.ClearDnsFaults(ending, &adminv1.ClearDnsFaultsRequest{Ids: []string{r.added.ID}})
+	_, ended := r.client.ClearDnsFaults(ending, &adminv1.ClearDnsFaultsRequest{Ids: []string{r.added.ID}, Holder: r.holder})
 	// NotFound means that the fault was already cleared.
 	if ended != nil && status.Code(ended) != codes.NotFound {
 		err = errors.Join(err, fmt.Errorf("the fault is still in force; `postern fault clear %s` clears it: %w", r.added.ID, ended))
@@ -73,11 +78,13 @@ func (r record) readEnd(ctx context.Context) supervision.Held {
 	last := supervision.Held{Fault: r.fault}
 	active, err := faults.Cluster{Admin: r.client, CountsHits: true}.List(ctx)
 	i := slices.IndexFunc(active, func(a faults.Active) bool { return a.ID == r.added.ID })
+	// An identical fault of another command restarts the count of hits.
+	hasRestarted := i >= 0 && active[i].SetAt != r.added.SetAt
 	switch {
 	case err != nil:
 	case i < 0:
 		last.EndedBy = supervision.Removed
-	case active[i].Fault != r.added.Fault || active[i].SetAt != r.added.SetAt:
+	case active[i].Fault != r.added.Fault || hasRestarted && !slices.Contains(active[i].Holders, r.holder):
 		last.EndedBy = supervision.ReplacedBy(active[i].Fault)
 	default:
 		last.ID = r.added.ID
@@ -85,15 +92,20 @@ func (r record) readEnd(ctx context.Context) supervision.Held {
 		last.HitsIncomplete = active[i].HitsIncomplete
 		last.IsUncounted = active[i].Hits == nil
 	}
-	if last.EndedBy == "" {
+	if last.EndedBy == "" && !hasRestarted {
 		return last
 	}
 	// After an error, the hits remain unknown.
 	counted, _ := r.client.ListDnsFaults(ctx, &adminv1.ListDnsFaultsRequest{Ended: r.stored})
 	if ended := counted.GetEnded(); ended != nil && ended.Hits != nil {
 		last.ID = r.added.ID
-		last.Hits = ended.GetHits()
-		last.HitsIncomplete = ended.GetHitsIncomplete()
+		last.HitsIncomplete = last.HitsIncomplete || ended.GetHitsIncomplete()
+		if r.fault.IsOutage() {
+			last.Hits += ended.GetHits()
+		} else {
+			// A DNS fault has one count for all its records.
+			last.Hits = ended.GetHits()
+		}
 	}
 	return last
 }

@@ -2952,8 +2952,10 @@ type DnsFault struct {
 	Hits *int64 `protobuf:"varint,11,opt,name=hits,proto3,oneof" json:"hits,omitempty"`
 	// Whether hits may be too low, because a process has restarted or does not respond.
 	HitsIncomplete bool `protobuf:"varint,12,opt,name=hits_incomplete,json=hitsIncomplete,proto3" json:"hits_incomplete,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The running commands that hold the fault. It ends when the last of them has released it.
+	Holders       []string `protobuf:"bytes,13,rep,name=holders,proto3" json:"holders,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DnsFault) Reset() {
@@ -3070,6 +3072,13 @@ func (x *DnsFault) GetHitsIncomplete() bool {
 	return false
 }
 
+func (x *DnsFault) GetHolders() []string {
+	if x != nil {
+		return x.Holders
+	}
+	return nil
+}
+
 type SetDnsFaultRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Kind  string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
@@ -3084,7 +3093,9 @@ type SetDnsFaultRequest struct {
 	Outage string `protobuf:"bytes,7,opt,name=outage,proto3" json:"outage,omitempty"`
 	// Whether a running command or supervisor will end this fault. A restore omits such a fault. If it is a backend fault,
 	// adding the very same fault again leaves it in force.
-	IsHeld        bool `protobuf:"varint,8,opt,name=is_held,json=isHeld,proto3" json:"is_held,omitempty"`
+	IsHeld bool `protobuf:"varint,8,opt,name=is_held,json=isHeld,proto3" json:"is_held,omitempty"`
+	// A random ID of the command that holds the fault. The holders of an identical fault keep holding it.
+	Holder        string `protobuf:"bytes,9,opt,name=holder,proto3" json:"holder,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3173,6 +3184,13 @@ func (x *SetDnsFaultRequest) GetIsHeld() bool {
 		return x.IsHeld
 	}
 	return false
+}
+
+func (x *SetDnsFaultRequest) GetHolder() string {
+	if x != nil {
+		return x.Holder
+	}
+	return ""
 }
 
 type SetDnsFaultResponse struct {
@@ -3483,7 +3501,9 @@ type ClearDnsFaultsRequest struct {
 	Ids []string `protobuf:"bytes,1,rep,name=ids,proto3" json:"ids,omitempty"`
 	All bool     `protobuf:"varint,2,opt,name=all,proto3" json:"all,omitempty"`
 	// Selects the stored faults that were added with is_held.
-	Held          bool `protobuf:"varint,3,opt,name=held,proto3" json:"held,omitempty"`
+	Held bool `protobuf:"varint,3,opt,name=held,proto3" json:"held,omitempty"`
+	// With ids, this holder releases the faults. A fault that has another holder stays in force.
+	Holder        string `protobuf:"bytes,4,opt,name=holder,proto3" json:"holder,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3537,6 +3557,13 @@ func (x *ClearDnsFaultsRequest) GetHeld() bool {
 		return x.Held
 	}
 	return false
+}
+
+func (x *ClearDnsFaultsRequest) GetHolder() string {
+	if x != nil {
+		return x.Holder
+	}
+	return ""
 }
 
 type ClearDnsFaultsResponse struct {
@@ -9132,7 +9159,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"rejections\x18\n" +
 	" \x03(\v2\x1b.postern.admin.v1.RejectionR\n" +
-	"rejections\"\xe0\x02\n" +
+	"rejections\"\xfa\x02\n" +
 	"\bDnsFault\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x12\n" +
@@ -9146,8 +9173,9 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x0eoutage_left_ms\x18\n" +
 	" \x01(\x03R\foutageLeftMs\x12\x17\n" +
 	"\x04hits\x18\v \x01(\x03H\x00R\x04hits\x88\x01\x01\x12'\n" +
-	"\x0fhits_incomplete\x18\f \x01(\bR\x0ehitsIncompleteB\a\n" +
-	"\x05_hits\"\xcf\x01\n" +
+	"\x0fhits_incomplete\x18\f \x01(\bR\x0ehitsIncomplete\x12\x18\n" +
+	"\aholders\x18\r \x03(\tR\aholdersB\a\n" +
+	"\x05_hits\"\xe7\x01\n" +
 	"\x12SetDnsFaultRequest\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -9157,7 +9185,8 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\vduration_ms\x18\x06 \x01(\x03R\n" +
 	"durationMs\x12\x16\n" +
 	"\x06outage\x18\a \x01(\tR\x06outage\x12\x17\n" +
-	"\ais_held\x18\b \x01(\bR\x06isHeld\"\xc2\x01\n" +
+	"\ais_held\x18\b \x01(\bR\x06isHeld\x12\x16\n" +
+	"\x06holder\x18\t \x01(\tR\x06holder\"\xc2\x01\n" +
 	"\x13SetDnsFaultResponse\x120\n" +
 	"\x05fault\x18\x01 \x01(\v2\x1a.postern.admin.v1.DnsFaultR\x05fault\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12+\n" +
@@ -9184,11 +9213,12 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x06Impact\x12\x1a\n" +
 	"\bresource\x18\x01 \x01(\tR\bresource\x12\x12\n" +
 	"\x04down\x18\x02 \x01(\bR\x04down\x12\x16\n" +
-	"\x06faults\x18\x03 \x03(\tR\x06faults\"O\n" +
+	"\x06faults\x18\x03 \x03(\tR\x06faults\"g\n" +
 	"\x15ClearDnsFaultsRequest\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\tR\x03ids\x12\x10\n" +
 	"\x03all\x18\x02 \x01(\bR\x03all\x12\x12\n" +
-	"\x04held\x18\x03 \x01(\bR\x04held\"d\n" +
+	"\x04held\x18\x03 \x01(\bR\x04held\x12\x16\n" +
+	"\x06holder\x18\x04 \x01(\tR\x06holder\"d\n" +
 	"\x16ClearDnsFaultsResponse\x124\n" +
 	"\acleared\x18\x01 \x03(\v2\x1a.postern.admin.v1.DnsFaultR\acleared\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\"\xed\x01\n" +

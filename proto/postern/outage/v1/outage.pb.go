@@ -328,7 +328,9 @@ type StoredOutage struct {
 	HasLostEdge bool `protobuf:"varint,4,opt,name=has_lost_edge,json=hasLostEdge,proto3" json:"has_lost_edge,omitempty"`
 	HasLostNode bool `protobuf:"varint,5,opt,name=has_lost_node,json=hasLostNode,proto3" json:"has_lost_node,omitempty"`
 	// Whether only a running command or supervisor knows when the outage ends.
-	IsHeld        bool `protobuf:"varint,6,opt,name=is_held,json=isHeld,proto3" json:"is_held,omitempty"`
+	IsHeld bool `protobuf:"varint,6,opt,name=is_held,json=isHeld,proto3" json:"is_held,omitempty"`
+	// The running commands that hold the fault. It ends when the last of them has released it.
+	Holders       []string `protobuf:"bytes,7,rep,name=holders,proto3" json:"holders,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -403,6 +405,13 @@ func (x *StoredOutage) GetIsHeld() bool {
 		return x.IsHeld
 	}
 	return false
+}
+
+func (x *StoredOutage) GetHolders() []string {
+	if x != nil {
+		return x.Holders
+	}
+	return nil
 }
 
 // Hits counts the requests that outages have affected in one edge or node.
@@ -502,14 +511,15 @@ const file_postern_outage_v1_outage_proto_rawDesc = "" +
 	"headerName\x12!\n" +
 	"\fheader_value\x18\x05 \x01(\tR\vheaderValue\">\n" +
 	"\aOutages\x123\n" +
-	"\aoutages\x18\x01 \x03(\v2\x19.postern.outage.v1.OutageR\aoutages\"\xd6\x01\n" +
+	"\aoutages\x18\x01 \x03(\v2\x19.postern.outage.v1.OutageR\aoutages\"\xf0\x01\n" +
 	"\fStoredOutage\x121\n" +
 	"\x06outage\x18\x01 \x01(\v2\x19.postern.outage.v1.OutageR\x06outage\x12\x17\n" +
 	"\aends_at\x18\x02 \x01(\x03R\x06endsAt\x12\x19\n" +
 	"\bbegan_at\x18\x03 \x01(\x03R\abeganAt\x12\"\n" +
 	"\rhas_lost_edge\x18\x04 \x01(\bR\vhasLostEdge\x12\"\n" +
 	"\rhas_lost_node\x18\x05 \x01(\bR\vhasLostNode\x12\x17\n" +
-	"\ais_held\x18\x06 \x01(\bR\x06isHeld\"\xba\x01\n" +
+	"\ais_held\x18\x06 \x01(\bR\x06isHeld\x12\x18\n" +
+	"\aholders\x18\a \x03(\tR\aholders\"\xba\x01\n" +
 	"\x04Hits\x129\n" +
 	"\x06by_key\x18\x01 \x03(\v2\".postern.outage.v1.Hits.ByKeyEntryR\x05byKey\x12\x14\n" +
 	"\x05since\x18\x02 \x01(\x03R\x05since\x12'\n" +

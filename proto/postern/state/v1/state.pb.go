@@ -6071,7 +6071,9 @@ type DnsFault struct {
 	SetAt  int64 `protobuf:"varint,7,opt,name=set_at,json=setAt,proto3" json:"set_at,omitempty"`
 	EndsAt int64 `protobuf:"varint,8,opt,name=ends_at,json=endsAt,proto3" json:"ends_at,omitempty"` // 0 means when it is cleared
 	// Whether only a running command or supervisor knows when the fault ends.
-	IsHeld        bool `protobuf:"varint,9,opt,name=is_held,json=isHeld,proto3" json:"is_held,omitempty"`
+	IsHeld bool `protobuf:"varint,9,opt,name=is_held,json=isHeld,proto3" json:"is_held,omitempty"`
+	// The running commands that hold the fault. It ends when the last of them has released it.
+	Holders       []string `protobuf:"bytes,10,rep,name=holders,proto3" json:"holders,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6167,6 +6169,13 @@ func (x *DnsFault) GetIsHeld() bool {
 		return x.IsHeld
 	}
 	return false
+}
+
+func (x *DnsFault) GetHolders() []string {
+	if x != nil {
+		return x.Holders
+	}
+	return nil
 }
 
 // DnsProfile is the content of a custom profile.
@@ -7255,7 +7264,7 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\tZoneAlias\x12$\n" +
 	"\x0ehosted_zone_id\x18\x01 \x01(\tR\fhostedZoneId\x12\x19\n" +
 	"\bdns_name\x18\x02 \x01(\tR\adnsName\x124\n" +
-	"\x16evaluate_target_health\x18\x03 \x01(\bR\x14evaluateTargetHealth\"\xc7\x01\n" +
+	"\x16evaluate_target_health\x18\x03 \x01(\bR\x14evaluateTargetHealth\"\xe1\x01\n" +
 	"\bDnsFault\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x12\n" +
@@ -7265,7 +7274,9 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\x03lag\x18\x06 \x01(\x03R\x03lag\x12\x15\n" +
 	"\x06set_at\x18\a \x01(\x03R\x05setAt\x12\x17\n" +
 	"\aends_at\x18\b \x01(\x03R\x06endsAt\x12\x17\n" +
-	"\ais_held\x18\t \x01(\bR\x06isHeld\"\xed\x03\n" +
+	"\ais_held\x18\t \x01(\bR\x06isHeld\x12\x18\n" +
+	"\aholders\x18\n" +
+	" \x03(\tR\aholders\"\xed\x03\n" +
 	"\n" +
 	"DnsProfile\x12=\n" +
 	"\aenqueue\x18\x01 \x01(\v2#.postern.state.v1.DelayDistributionR\aenqueue\x127\n" +
