@@ -4,8 +4,6 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
-	"os"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -124,19 +122,8 @@ func startAuthenticated(t *testing.T) (first, second *account) {
 	if err := clusters.StartAll(t.Context(), c.All()...); err != nil {
 		t.Fatal(err)
 	}
-	// The first leader prints the root user's key. The test calls another node.
-	printed := regexp.MustCompile(`AWS_ACCESS_KEY_ID=(\S+) AWS_SECRET_ACCESS_KEY=(\S+)`)
-	poll.Until(t, "a node has printed the root user's key", func() bool {
-		for i, node := range c.Nodes {
-			log, err := os.ReadFile(node.Log)
-			if key := printed.FindStringSubmatch(string(log)); err == nil && key != nil {
-				root := setup.Account{AccessKeyID: key[1], SecretAccessKey: key[2]}
-				first = &account{T: t, Account: root, binary: binary, api: "http://" + c.Nodes[(i+1)%len(c.Nodes)].API}
-				return true
-			}
-		}
-		return false
-	})
+	id, secret := c.RootKey(t)
+	first = &account{T: t, Account: setup.Account{AccessKeyID: id, SecretAccessKey: secret}, binary: binary, api: "http://" + c.Nodes[1].API}
 	second = &account{T: t, binary: binary, api: first.api}
 	if err := json.Unmarshal([]byte(first.postern("admin", "account", "create", "provider", "-o", "json")), &second.Account); err != nil {
 		t.Fatal(err)

@@ -1,16 +1,12 @@
 package examples
 
 import (
-	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
-	"github.com/posternhq/postern/deploy/setup"
 	"github.com/posternhq/postern/test/clusters"
-	"github.com/posternhq/postern/test/poll"
 )
 
 // TestGRPCClient runs examples/grpc-client against a node that accepts only signatures of whole messages.
@@ -37,15 +33,7 @@ func TestGRPCClient(t *testing.T) {
 		t.Fatal(err)
 	}
 	root := &account{T: t, binary: binary, api: "http://" + node.API}
-	printed := regexp.MustCompile(`AWS_ACCESS_KEY_ID=(\S+) AWS_SECRET_ACCESS_KEY=(\S+)\n`)
-	poll.Until(t, "the node has printed the root user's key", func() bool {
-		log, _ := os.ReadFile(node.Log)
-		key := printed.FindStringSubmatch(string(log))
-		if key != nil {
-			root.Account = setup.Account{AccessKeyID: key[1], SecretAccessKey: key[2]}
-		}
-		return key != nil
-	})
+	root.AccessKeyID, root.SecretAccessKey = c.RootKey(t)
 	run := func(env ...string) (string, error) {
 		cmd := exec.CommandContext(t.Context(), client, "-address", node.API, "-name", "orders")
 		cmd.Env = append(root.environment(), env...)

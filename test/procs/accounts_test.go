@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -94,7 +93,7 @@ func startWithAuthentication(t *testing.T, cfg clusters.Config) (*clusters.Clust
 	cfg.Auth = "sigv4"
 	c := arrange(t, cfg)
 	mustAll(t, clusters.StartAll(within(t, patience), c.All()...))
-	return c, printedKey(t, c)
+	return c, firstKey(t, c)
 }
 
 // createAccount creates a second account, and returns its key.
@@ -123,24 +122,11 @@ func restrictedUser(t *testing.T, root accessKey, node *processes.Process) (key 
 	}
 }
 
-// printedKey returns the access key that a node of a new cluster printed.
-func printedKey(t *testing.T, c *clusters.Cluster) (k accessKey) {
+// firstKey returns the root user's access key of a new cluster.
+func firstKey(t *testing.T, c *clusters.Cluster) accessKey {
 	t.Helper()
-	printed := regexp.MustCompile(`export AWS_ACCESS_KEY_ID=(\S+) AWS_SECRET_ACCESS_KEY=(\S+)`)
-	eventually(t, "the first access key", func() error {
-		for _, p := range c.Nodes {
-			log, err := os.ReadFile(p.Log)
-			if err != nil {
-				return err
-			}
-			if found := printed.FindSubmatch(log); found != nil {
-				k = accessKey{string(found[1]), string(found[2])}
-				return nil
-			}
-		}
-		return fmt.Errorf("no node printed it")
-	})
-	return k
+	id, secret := c.RootKey(t)
+	return accessKey{id, secret}
 }
 
 // follower returns a node that is not the leader and therefore forwards requests to the leader.

@@ -3,8 +3,6 @@ package procs_test
 import (
 	"encoding/json"
 	"errors"
-	"os"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -29,22 +27,10 @@ func TestStatusWithoutQuorum(t *testing.T) {
 	if err := clusters.StartAll(within(t, patience), c.All()...); err != nil {
 		t.Fatal(err)
 	}
-	key := regexp.MustCompile(`AWS_ACCESS_KEY_ID=(\S+) AWS_SECRET_ACCESS_KEY=(\S+)`)
-	eventually(t, "the root key", func() error {
-		for _, p := range c.Nodes {
-			text, err := os.ReadFile(p.Log)
-			if err != nil {
-				return err
-			}
-			if m := key.FindSubmatch(text); m != nil {
-				t.Setenv("AWS_ACCESS_KEY_ID", string(m[1]))
-				t.Setenv("AWS_SECRET_ACCESS_KEY", string(m[2]))
-				t.Setenv("AWS_SESSION_TOKEN", "")
-				return nil
-			}
-		}
-		return os.ErrNotExist
-	})
+	id, secret := c.RootKey(t)
+	t.Setenv("AWS_ACCESS_KEY_ID", id)
+	t.Setenv("AWS_SECRET_ACCESS_KEY", secret)
+	t.Setenv("AWS_SESSION_TOKEN", "")
 	status := func(args ...string) clusters.Result {
 		t.Helper()
 		// The first node is killed later, and the command then falls back to the next address.

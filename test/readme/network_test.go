@@ -163,15 +163,16 @@ func (n *network) prepareClient(caFile string) {
 	n.machines["client"].run(fmt.Sprintf("cp %q ca.pem\nURL=%s", filepath.Join(first.dir, caFile), first.run(`echo "$URL"`)))
 }
 
-var exported = regexp.MustCompile(`(?m)^export AWS_ACCESS_KEY_ID=.*$`)
+var savedKey = regexp.MustCompile(`is in (\S+root-credentials)\.`)
 
-// accessKey waits until a node has printed the access key.
+// accessKey waits until a node has saved the root user's access key, and returns the command that selects that key.
 func (n *network) accessKey() (line string) {
 	n.t.Helper()
-	poll.Until(n.t, "a node prints the access key", func() bool {
+	poll.Until(n.t, "a node saves the access key", func() bool {
 		for _, m := range n.machines {
 			for _, s := range m.running {
-				if line = exported.FindString(s.text()); line != "" {
+				if file := savedKey.FindStringSubmatch(s.text()); file != nil {
+					line = "export AWS_SHARED_CREDENTIALS_FILE=" + file[1]
 					return true
 				}
 			}

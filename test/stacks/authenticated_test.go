@@ -3,9 +3,7 @@ package stacks
 import (
 	"context"
 	"errors"
-	"os"
 	"os/exec"
-	"regexp"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -13,7 +11,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/iam"
 
 	"github.com/posternhq/postern/test/clusters"
-	"github.com/posternhq/postern/test/poll"
 )
 
 // onEachCluster runs a test on `postern dev`, and as an IAM user on three nodes that verify signatures.
@@ -39,24 +36,12 @@ func startAuthenticated(t *testing.T) *lab {
 	if err := clusters.StartAll(t.Context(), c.All()...); err != nil {
 		t.Fatal(err)
 	}
-	// The first leader prints the root user's key.
-	printed := regexp.MustCompile(`AWS_ACCESS_KEY_ID=(\S+) AWS_SECRET_ACCESS_KEY=(\S+)`)
-	var root []string
-	var url string
-	poll.Until(t, "a node has printed the root user's key", func() bool {
-		for i, node := range c.Nodes {
-			log, err := os.ReadFile(node.Log)
-			if root = printed.FindStringSubmatch(string(log)); err == nil && root != nil {
-				url = "http://" + c.Nodes[(i+1)%len(c.Nodes)].API
-				return true
-			}
-		}
-		return false
-	})
+	id, secret := c.RootKey(t)
+	url := "http://" + c.Nodes[1].API
 	users := iam.New(iam.Options{
 		Region:       "us-west-2",
 		BaseEndpoint: &url,
-		Credentials:  credentials.NewStaticCredentialsProvider(root[1], root[2], ""),
+		Credentials:  credentials.NewStaticCredentialsProvider(id, secret, ""),
 	})
 	l := newLab(t, binary, url)
 	l.env = append(l.env, createUser(t, users, "developer", "*", "*")...)

@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -25,6 +26,7 @@ import (
 	"github.com/aws/smithy-go"
 
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/internal/aws/clientenv"
 	"github.com/posternhq/postern/test/poll"
 )
 
@@ -82,16 +84,25 @@ func startGuarded(t *testing.T, data string, more ...string) *guarded {
 	return s
 }
 
-// rootKey is the first access key of a new cluster, as it was printed.
+// rootKey is the first access key of a new cluster, as it was reported and saved.
 type rootKey struct {
 	Account string `json:"account"`
 	ID      string `json:"access_key_id"`
 	Secret  string `json:"secret_access_key"`
+	File    string `json:"credentials_file"`
 }
 
 func (s *guarded) rootKey(t *testing.T) (k rootKey) {
 	t.Helper()
 	poll.Until(t, "the root key is told", func() bool { return json.Unmarshal([]byte(strings.TrimSpace(s.stdout.String())), &k) == nil })
+	profile := clientenv.Variables{"AWS_SHARED_CREDENTIALS_FILE": k.File}.ReadProfiles()["default"]
+	k.Secret = profile["aws_secret_access_key"]
+	if profile["aws_access_key_id"] != k.ID || strings.Contains(s.stdout.String()+s.stderr.String(), k.Secret) {
+		t.Fatalf("the secret of %s is missing from %s, or is in the log", k.ID, k.File)
+	}
+	if info, err := os.Stat(k.File); err != nil || runtime.GOOS != "windows" && info.Mode().Perm() != 0o600 {
+		t.Errorf("the file of the key: %v, %v", info, err)
+	}
 	return k
 }
 
@@ -113,7 +124,7 @@ func code(err error) string {
 	return ""
 }
 
-// TestGuardedServer checks that a new cluster prints its root key once. Callers
+// TestGuardedServer checks that a new cluster saves its root key once. Callers
 // without a key are refused. Callers with a key may do what their policies allow,
 // through the AWS SDK and through the commands.
 func TestGuardedServer(t *testing.T) {
