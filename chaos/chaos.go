@@ -76,6 +76,9 @@ type Config struct {
 	// Judging, if set, is called when the history is complete. The linearizability check that follows can
 	// take a minute.
 	Judging func()
+	// CleaningUp, if set, is called before the load's resources are deleted from the user's cluster. The function that it returns
+	// receives the result.
+	CleaningUp func() (done func(error))
 	// Now, if set, is called every second with the progress of the run.
 	Now func(Now)
 }
@@ -222,6 +225,13 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 		return nil, errors.Join(err, record.Close())
 	}
 	defer conn.Close()
+	if cfg.loadsUsersCluster() {
+		leave, err := joinLoads(ctx, cfg.Cluster)
+		if err != nil {
+			return nil, errors.Join(err, record.Close())
+		}
+		defer cfg.cleanUp(leave, conn)
+	}
 	network := newNetworkWatch(cfg.Experiment, adminv1.NewAdminClient(conn), &shown.measures.Calls)
 	asked, ask := context.WithCancelCause(ctx)
 	defer ask(nil)

@@ -34,6 +34,7 @@ func (l *Load) MeasureAssociation(ctx context.Context) (map[string]measure.Arriv
 	nodes := Member{Name: history.Nodes, API: l.cfg.API}
 	var api struct{ ID string }
 	request := map[string]any{"name": "new association", "endpointConfiguration": map[string]any{"types": []string{"PRIVATE"}}}
+	request["tags"] = apiTags
 	if _, err := l.callAPIGateway(ctx, nodes, "POST", "/restapis", "", request, &api); err != nil {
 		return nil, err
 	}

@@ -18,7 +18,7 @@ import (
 
 // callS3 sends a request for an object in the load's bucket, or for the bucket if the key is empty.
 func (l *Load) callS3(ctx context.Context, node Member, method, key string, content []byte) (body []byte, version uint64, err error) {
-	url := fmt.Sprintf("http://%s/chaos-%d/%s", node.API, l.cfg.Record.Epoch().UnixNano(), key)
+	url := fmt.Sprintf("http://%s/%s%d/%s", node.API, bucketPrefix, l.cfg.Record.Epoch().UnixNano(), key)
 	req, err := http.NewRequestWithContext(ctx, method, strings.TrimSuffix(url, "/"), bytes.NewReader(content))
 	if err != nil {
 		return nil, 0, err

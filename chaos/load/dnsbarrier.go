@@ -37,7 +37,7 @@ func (r *dnsBarrierChecker) createVPC(ctx context.Context, node Member) error {
 	defer conn.Close()
 	ec2 := ec2v1.NewEC2Client(conn)
 	cidr := new("10.253.0.0/24")
-	vpc, err := ec2.CreateVpc(ctx, &ec2v1.CreateVpcRequest{CidrBlock: cidr})
+	vpc, err := ec2.CreateVpc(ctx, &ec2v1.CreateVpcRequest{CidrBlock: cidr, TagSpecifications: ec2Tags("vpc")})
 	if err != nil {
 		return err
 	}

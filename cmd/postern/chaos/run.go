@@ -317,6 +317,14 @@ func (c *onCluster) runOnProcesses(ctx context.Context, g *cli.Globals, text []b
 	cfg.Watch = shown.step
 	cfg.Now = shown.show
 	cfg.Judging = func() { shown.routine("checking the clients' responses against the guarantees") }
+	cfg.CleaningUp = func() func(error) {
+		shown.say("deleting the built-in load's resources")
+		return func(err error) {
+			if err != nil {
+				g.Complain(err)
+			}
+		}
+	}
 	// Save the flags at the start, so that even a killed run can be repeated.
 	cfg.Begun = func() error {
 		loadFlags := flags{"--seed", fmt.Sprint(c.Seed), "--rate", fmt.Sprint(cfg.Rate)}
