@@ -47,6 +47,9 @@ func RunOnApplication(ctx context.Context, app *application.Application, cfg Con
 		return nil, err
 	}
 	cfg.Judged.AddEvidence = func(result *evidence.Result) { app.AddEvidence(result, trial.Recovery) }
+	if trial.Recovery != nil {
+		trial.Recovery.Cause = cfg.Experiment.MaskOf(cfg.Variables).Text(trial.Recovery.Cause)
+	}
 	result := newResult(cfg.Experiment, journal, []check.Verdict{}, cfg.Judged)
 	result.Recovery = trial.Recovery
 	measures := &measure.Set{Epoch: trial.Start()}

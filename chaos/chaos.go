@@ -466,6 +466,6 @@ func StartTemporaryCluster(
 
 // SaveExperiment writes the text of an experiment to its results directory, so that the run can be repeated from that
 // directory.
-func SaveExperiment(out string, text []byte) error {
-	return os.WriteFile(filepath.Join(out, ExperimentFile), text, 0o600)
+func SaveExperiment(out string, text []byte, mask experiment.Mask) error {
+	return os.WriteFile(filepath.Join(out, ExperimentFile), []byte(mask.Text(string(text))), 0o600)
 }

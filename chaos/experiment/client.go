@@ -39,6 +39,9 @@ type Client struct {
 
 	Interval time.Duration `yaml:"interval,omitempty"`
 	Timeout  time.Duration `yaml:"timeout,omitempty"`
+
+	// Mask hides the experiment's secrets in what the client reports.
+	Mask Mask `yaml:"-" json:"-"`
 }
 
 // WithDefaults returns the client with its default method, interval and timeout filled in.
@@ -84,6 +87,13 @@ func (c Client) Expand(settings Settings) Client {
 	for _, list := range []*[]string{&c.SecurityGroups, &c.Routes, &c.Headers, &c.Command} {
 		*list = replaceInAll(*list, r)
 	}
+	return c
+}
+
+// ClientWith returns the experiment's client, with the values of the settings.
+func (e *Experiment) ClientWith(settings Settings) Client {
+	c := e.Client.Expand(settings)
+	c.Mask = e.MaskOf(settings)
 	return c
 }
 

@@ -40,6 +40,9 @@ func (e *Experiment) ResolveSettings(
 		if err != nil {
 			return nil, s.At.Errorf("%s: %v", s.name, err)
 		}
+		if value == Redacted && e.IsSecret(s.name) {
+			return nil, s.At.Errorf("%s: results do not keep the value of a secret: give it by --var %[1]s=…", s.name)
+		}
 		out[s.name] = value
 	}
 	for _, use := range e.requiredVars {

@@ -49,6 +49,7 @@ func (r *execution) runActivity(ctx context.Context, phase Phase, a *experiment.
 	if err == nil {
 		raw, err = r.callProvider(ctx, phase, a, out)
 		out.Output = decodeJSONBody(raw)
+		out.plainOutput = out.Output
 		out.Measurement = a.MeasurementIn(out.Output)
 		r.journal.senders.add(phase, a, now, r.cfg.Sched.Now())
 	}
@@ -83,6 +84,7 @@ func (r *execution) runActivity(ctx context.Context, phase Phase, a *experiment.
 		out.Status, out.Exception = statusFailed, []string{err.Error()}
 		out.failedToRun, out.inconclusive = true, ctx.Err() != nil || errors.As(err, &inconclusiveError{})
 	}
+	r.hideSecrets(out)
 	out.disrupted = err == nil && a.MayDisrupt()
 	out.End = Time(r.cfg.Sched.Now())
 	out.Duration = r.cfg.Sched.Now().Sub(now).Seconds()

@@ -129,6 +129,8 @@ type Run struct {
 	worstReading *float64
 	// rejects applies the tolerance of a measurement. It is nil for other activities.
 	rejects func(value float64) bool
+	// plainOutput is Output with the secrets, for a setting that takes its value from this step.
+	plainOutput any
 	// startedAt is the start time, with a monotonic clock reading.
 	startedAt time.Time
 }

@@ -138,6 +138,7 @@ func (p *program) stop(gently bool) {
 	}
 	out.finished = crashed && state.Success()
 	out.End = Time(p.exitedAt)
+	p.execution.hideSecrets(out)
 	out.Duration = p.exitedAt.Sub(out.startedAt).Seconds()
 	p.execution.updateJournal(func(j *Journal) { j.Programs = append(j.Programs, out) })
 	p.out = nil

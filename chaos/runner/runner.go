@@ -139,6 +139,25 @@ func (r *execution) updateJournal(do func(j *Journal)) {
 func Execute(ctx context.Context, cfg Config) (*Journal, error) {
 	cfg.Sched = sched.Or(cfg.Sched)
 	r := &execution{cfg: cfg, journal: newJournal(cfg.Experiment, cfg.Sched.Now())}
+	r.currentSettings.Store(new(experiment.Settings(cfg.Variables)))
+	r.journal.Experiment = r.mask().Value(r.journal.Experiment)
+	journal, err := r.execute(ctx)
+	return journal, r.mask().Error(err)
+}
+
+// mask returns the Mask of the secrets' current values.
+func (r *execution) mask() experiment.Mask { return r.cfg.Experiment.MaskOf(r.settings()) }
+
+// hideSecrets masks what a finished step contributes to the journal.
+func (r *execution) hideSecrets(out *Run) {
+	mask := r.mask()
+	out.Activity = mask.Value(out.Activity)
+	out.Output = mask.Value(out.Output)
+	out.Exception = mask.Texts(out.Exception)
+}
+
+func (r *execution) execute(ctx context.Context) (*Journal, error) {
+	cfg := r.cfg
 	dynamic := func(a *experiment.Activity, s experiment.Settings) (any, error) {
 		r.currentSettings.Store(&s)
 		probe := r.runActivity(ctx, PhaseBefore, a)
@@ -180,7 +199,7 @@ func Execute(ctx context.Context, cfg Config) (*Journal, error) {
 
 func (r *execution) runBesideClient(ctx context.Context) error {
 	if r.cfg.StartClient != nil {
-		stop, err := r.cfg.StartClient(ctx, r.cfg.Experiment.Client.Expand(r.settings()))
+		stop, err := r.cfg.StartClient(ctx, r.cfg.Experiment.ClientWith(r.settings()))
 		if err != nil {
 			return err
 		}
@@ -198,7 +217,7 @@ func settingValueOf(probe *Run, a *experiment.Activity) (any, error) {
 	if a.Dry {
 		return nil, fmt.Errorf("the probe %q is dry, so it has no value", probe.name)
 	}
-	if m, ok := probe.Output.(map[string]any); ok {
+	if m, ok := probe.plainOutput.(map[string]any); ok {
 		if body, ok := m["body"]; ok {
 			if err := errorFromOutput(m, true); err != nil && a.Tolerance == nil {
 				return nil, fmt.Errorf("the probe %q got no value: %w", probe.name, err)
@@ -212,7 +231,7 @@ func settingValueOf(probe *Run, a *experiment.Activity) (any, error) {
 			return trimTrailingNewlines(text), nil
 		}
 	}
-	return probe.Output, nil
+	return probe.plainOutput, nil
 }
 
 func (r *execution) runPhases(ctx context.Context) {

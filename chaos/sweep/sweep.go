@@ -139,7 +139,7 @@ func (cfg Config) try(ctx context.Context, f failure, n int, row *Row) error {
 		Experiment: e,
 		Out:        out,
 		Command:    "postern chaos run " + row.Experiment,
-		Begun:      func() error { return chaos.SaveExperiment(out, text) },
+		Begun:      func() error { return chaos.SaveExperiment(out, text, nil) },
 	})
 	if err != nil {
 		return err

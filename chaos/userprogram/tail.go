@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 	"unicode"
+
+	"github.com/posternhq/postern/chaos/experiment"
 )
 
 // These constants limit what a tail keeps.
@@ -16,6 +18,7 @@ const (
 
 // tail is a writer that stores the end of what it receives. It is safe for concurrent use.
 type tail struct {
+	mask experiment.Mask
 	mu   sync.Mutex
 	text []byte
 	// written is the time of the latest write.
@@ -26,7 +29,8 @@ func (t *tail) Write(p []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.written = time.Now()
-	t.text = append(t.text, p...)
+	// Mask before cutting, so that no part of a secret remains.
+	t.text = []byte(t.mask.Text(string(t.text) + string(p)))
 	t.text = t.text[max(len(t.text)-tailBytes, 0):]
 	return len(p), nil
 }

@@ -114,26 +114,26 @@ func (c *runCmd) runOnApplication(ctx context.Context, g *cli.Globals, name stri
 	shown := newLive(g)
 	defer shown.end()
 	app, end, err := openApplication(ctx, g, c.Client, c.Dir, application.Config{
-		Client:   cfg.Experiment.Client.Expand(settings),
+		Client:   cfg.Experiment.ClientWith(settings),
 		Accept:   c.Accept,
 		Progress: shown.status,
 	})
 	if err != nil {
-		return err
+		return c.mask.Error(err)
 	}
 	defer end()
 	if cfg.Out, err = folder(c.Out, name); err != nil {
 		return err
 	}
 	cfg.Watch = shown.step
-	cfg.Begun = func() error { return c.again.keep(cfg.Out, text) }
+	cfg.Begun = func() error { return c.again.keep(cfg.Out, text, c.mask) }
 	result, err := chaos.RunOnApplication(ctx, app, cfg)
 	shown.end()
 	if err == nil {
 		err = c.tell(g, cfg.Experiment, result, cfg.Out)
 	}
 	if err != nil {
-		return err
+		return c.mask.Error(err)
 	}
 	return cli.ExitCodeOf(result.Outcome.Evidence)
 }

@@ -167,7 +167,8 @@ func (c *onCluster) all(ctx context.Context, g *cli.Globals, name string, texts 
 
 type shrinkCmd struct {
 	onCluster
-	Results string `arg:"" name:"results" help:"Results directory of a failed run."`
+	Results   string            `arg:"" name:"results" help:"Results directory of a failed run."`
+	Variables map[string]string `name:"var" help:"Value of a setting of the experiment, as for chaos run. Results do not keep secrets, so give them again." placeholder:"NAME=VALUE"`
 }
 
 // Help is shown by `postern chaos shrink --help`.
@@ -208,10 +209,15 @@ func (c *shrinkCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if c.Dir != "" {
 		again = append(again, "--dir", c.Dir)
 	}
+	// The printed command must not contain these values.
+	withSecrets := slices.Clone(again)
+	for name, value := range c.Variables {
+		withSecrets = append(withSecrets, "--var", name+"="+value)
+	}
 	runs := 0
 	shortest, err := chaos.ShrinkExperiment(ctx, text, func(ctx context.Context, text []byte, steps int) (bool, error) {
 		runs++
-		failed, err := again.fails(ctx, text)
+		failed, err := withSecrets.fails(ctx, text)
 		if err == nil {
 			cli.Fprintf(g.Stderr, "run %d, %s: %s\n",
 				runs, cli.Counted(steps, "step"), map[bool]string{true: "fails", false: "passes"}[failed])

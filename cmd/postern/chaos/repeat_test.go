@@ -13,7 +13,7 @@ func TestFlags(t *testing.T) {
 		t.Errorf("%s, want %s", got, want)
 	}
 	dir := t.TempDir()
-	if err := f.keep(dir, []byte("title: t\n")); err != nil {
+	if err := f.keep(dir, []byte("title: t\n"), nil); err != nil {
 		t.Fatal(err)
 	}
 	if got, err := flagsOf(dir); err != nil || !slices.Equal(got, f) {

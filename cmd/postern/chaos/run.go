@@ -38,6 +38,8 @@ type onCluster struct {
 	Seed    uint64   `default:"1" help:"Seed of the random choices. The jitter and shares of outages and DNS faults have no seed." placeholder:"N"`
 	// again contains the flags that repeat this run, except --seed and --rate.
 	again flags
+	// mask hides the secrets in what is saved to repeat this run.
+	mask experiment.Mask
 	// drawn is true if the faults were chosen at random. The target of such a fault may already have been
 	// killed or paused by another fault.
 	drawn bool
@@ -328,7 +330,7 @@ func (c *onCluster) runOnProcesses(ctx context.Context, g *cli.Globals, text []b
 	// Save the flags at the start, so that even a killed run can be repeated.
 	cfg.Begun = func() error {
 		loadFlags := flags{"--seed", fmt.Sprint(c.Seed), "--rate", fmt.Sprint(cfg.Rate)}
-		return slices.Concat(c.again, c.layoutFlags(), loadFlags).keep(cfg.Out, text)
+		return slices.Concat(c.again, c.layoutFlags(), loadFlags).keep(cfg.Out, text, c.mask)
 	}
 	return chaos.Run(ctx, cfg)
 }
