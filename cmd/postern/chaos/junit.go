@@ -39,6 +39,8 @@ func writeJUnit(name, title string, result *chaos.Result) error {
 			one.Error = said
 		case f.Result == verdict.NotExercised:
 			one.Skipped = said
+		case result.Outcome.IsAnswer && f.Guarantee == 0:
+			one.Skipped = &junit.Message{Message: "The run has only measured the faults. Add --threshold to judge them."}
 		}
 		suite.Add(one)
 	}

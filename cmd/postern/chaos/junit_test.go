@@ -44,6 +44,12 @@ func TestJUnit(t *testing.T) {
 	}
 	has(`<skipped message="Guarantee 1, writes survive, was not exercised: it takes a fault">`)
 
+	result.Outcome = verdict.Outcome{IsAnswer: true, Findings: []verdict.Finding{{Name: "the faults", Result: verdict.Held}}}
+	if err := writeJUnit(file, "t", result); err != nil {
+		t.Fatal(err)
+	}
+	has(`tests="1" failures="0" errors="0" skipped="1"`)
+
 	doubt := func(r *evidence.Result) { r.AddDoubt("burst", "Only the burst allowed the rate.") }
 	result.Outcome = verdict.ComputeOutcome(&experiment.Experiment{}, result.Journal, result.Verdicts, verdict.Config{AddEvidence: doubt})
 	if err := writeJUnit(file, "t", result); err != nil {
