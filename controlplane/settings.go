@@ -14,9 +14,18 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/file/durable"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
+
+// configure commits what the start has asked for. The settings come first, because only an empty state shows that a cluster is new.
+func (s *Server) configure(ctx context.Context) error {
+	if err := s.commitSettings(ctx); err != nil {
+		return err
+	}
+	return errors.Join(s.createFirstAccount(ctx), s.replaceRootKeys(ctx))
+}
 
 // commitSettings commits the settings that were given at startup, through the leader. It skips each setting
 // that is unchanged since this node's previous start, because the cluster's value may be newer. A node that
@@ -39,6 +48,11 @@ func (s *Server) commitSettings(ctx context.Context) error {
 	}
 	if err != nil {
 		return err
+	}
+	if s.cfg.StrictIfNew && given.Strict == nil && s.node.IsFounder() {
+		if err := retry(ctx, func() error { return s.makeNewClusterStrict(ctx) }); err != nil {
+			return fmt.Errorf("settings: %w", err)
+		}
 	}
 	if !proto.Equal(given, &adminv1.Settings{}) {
 		var now *adminv1.Settings
@@ -69,6 +83,30 @@ func (s *Server) commitSettings(ctx context.Context) error {
 		s.cfg.Logger.Warn("can't remember the settings of this start", "node", s.cfg.ID, "error", err)
 	}
 	return nil
+}
+
+// makeNewClusterStrict turns strict mode on if the cluster is new. A stored cluster that has never recorded its settings
+// stays lenient, so that an upgrade breaks no traffic.
+func (s *Server) makeNewClusterStrict(ctx context.Context) error {
+	if s.node.StaleView().Get(state.SettingsKey()) != nil || s.hadData && !isEmpty(s.node.StaleView()) {
+		// An ordinary restart need not wait for a leader.
+		return nil
+	}
+	v, err := s.newProposer().ReadView(ctx)
+	// A node also has data if its first start ended before the cluster had a leader.
+	if err != nil || v.Get(state.SettingsKey()) != nil || s.hadData && !isEmpty(v) {
+		return err
+	}
+	request := &adminv1.UpdateSettingsRequest{Settings: &adminv1.Settings{Strict: new(true)}}
+	_, err = adminv1.NewAdminClient(s.rpc.Conn()).UpdateSettings(s.withClusterRole(ctx), request)
+	return err
+}
+
+func isEmpty(v *state.View) bool {
+	for range v.Records() {
+		return false
+	}
+	return true
 }
 
 // changedSettings returns the settings in given that differ from before.

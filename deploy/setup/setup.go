@@ -6,8 +6,11 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"os"
+	"strconv"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -84,16 +87,24 @@ func applySettings(ctx context.Context, client adminv1.AdminClient, cfg Config) 
 		settings = proto.CloneOf(cfg.Settings)
 	}
 	settings.DeployedFunctions = cfg.DeployedFunctions
-	// A data folder with recorded settings keeps its profile unless another one is given.
-	if settings.DnsProfile == nil && cfg.DefaultProfile != "" {
-		status, err := client.GetSettings(ctx, &adminv1.GetSettingsRequest{})
-		if err != nil {
-			return err
-		}
-		if !status.GetRecorded() {
-			settings.DnsProfile = &cfg.DefaultProfile
-		}
+	stored, err := client.GetSettings(ctx, &adminv1.GetSettingsRequest{})
+	if err != nil {
+		return err
 	}
-	_, err := client.UpdateSettings(ctx, &adminv1.UpdateSettingsRequest{Settings: settings})
+	// A data directory with recorded settings keeps them unless others are given.
+	if !stored.GetRecorded() {
+		if cfg.DefaultProfile != "" {
+			settings.DnsProfile = cmp.Or(settings.DnsProfile, &cfg.DefaultProfile)
+		}
+		settings.Strict = cmp.Or(settings.Strict, new(isStrictByDefault()))
+	}
+	_, err = client.UpdateSettings(ctx, &adminv1.UpdateSettingsRequest{Settings: settings})
 	return err
+}
+
+// isStrictByDefault returns true unless the variable of --strict is false. The variable thereby also reaches the clusters of
+// commands without that flag.
+func isStrictByDefault() bool {
+	isStrict, err := strconv.ParseBool(os.Getenv("POSTERN_STRICT"))
+	return isStrict || err != nil
 }

@@ -47,7 +47,7 @@ func TestSealingKeyRotation(t *testing.T) {
 	if err := clusters.StartAll(within(t, patience), c.Nodes...); err != nil {
 		t.Fatal(err)
 	}
-	root := printedKey(t, c)
+	root := firstKey(t, c)
 	made := 0
 	check := func() {
 		t.Helper()

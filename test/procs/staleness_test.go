@@ -196,7 +196,7 @@ func TestStalenessAsUser(t *testing.T) {
 	if err := clusters.StartAll(ctx, c.All()...); err != nil {
 		t.Fatal(err)
 	}
-	first := printedKey(t, c)
+	first := firstKey(t, c)
 	node := follower(t, c, first)
 	var root accessKey
 	created := first.as(t, node, "admin", "account", "create", "team-b", "-o", "json")

@@ -30,6 +30,7 @@ type layout struct {
 	DNSSpeed        *float64       `name:"dns-speed" help:"Speed of that cluster's DNS clock: 60 runs a minute in a second. The default is 1." placeholder:"N"`
 	MaxStaleness    []string       `help:"How long that cluster's edges serve without contact to the nodes: 30s for all edges, or edge2=30s for one. 0 means no bound." placeholder:"[EDGE=]DURATION"`
 	ElectionTimeout *time.Duration `help:"How long that cluster's followers wait for a silent leader. The default is 1s." placeholder:"DURATION"`
+	Strict          *bool          `negatable:"" help:"Let that cluster refuse what AWS refuses, which is the default. With --no-strict, it only warns."`
 	cli.FunctionFlags
 
 	// arguments holds the command line.
@@ -134,6 +135,9 @@ func (c *onCluster) runningCluster(ctx context.Context, e *experiment.Experiment
 	if err != nil {
 		return actual, err
 	}
+	if slices.Contains(c.typed, "strict") {
+		return actual, errors.New("--strict and --no-strict apply to a temporary cluster; change a running one with `postern admin settings`")
+	}
 	wanted := c.overrides()
 	// Generated faults suit any cluster.
 	if !c.drawn {
@@ -172,6 +176,9 @@ func (l *layout) layoutFlags() (f flags) {
 	}
 	if l.ElectionTimeout != nil {
 		f = append(f, "--election-timeout", l.ElectionTimeout.String())
+	}
+	if l.Strict != nil && slices.Contains(l.typed, "strict") {
+		f = append(f, map[bool]string{true: "--strict", false: "--no-strict"}[*l.Strict])
 	}
 	if l.FunctionConcurrency != 0 {
 		f = append(f, "--function-concurrency", fmt.Sprint(l.FunctionConcurrency))

@@ -117,7 +117,9 @@ func (c *onCluster) cluster(ctx context.Context, g *cli.Globals, e *experiment.E
 		cli.Fprintf(g.Stderr, "starting a cluster of %s, %s and %s\n",
 			cli.Counted(c.actual.Nodes, "node"), cli.Counted(c.actual.Edges, "edge"), dns)
 	}
-	stop, err := chaos.StartTemporaryCluster(ctx, binary, dir, chaos.LayoutOf(c.actual), nil)
+	layout := chaos.LayoutOf(c.actual)
+	layout.Settings.Strict = c.Strict
+	stop, err := chaos.StartTemporaryCluster(ctx, binary, dir, layout, nil)
 	if err != nil {
 		return "", nil, errors.Join(err, own.Remove())
 	}

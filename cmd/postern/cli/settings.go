@@ -15,7 +15,7 @@ import (
 // Settings contains the cluster-wide settings, which are stored as one record in the state. Settings that
 // are given at startup are committed to that record.
 type Settings struct {
-	Strict            *bool    `negatable:"" help:"Enforce the AWS rules that otherwise cause only warnings, such as a function's invoke permission. Use it in CI. 'postern warnings' names the known gaps that remain."`
+	Strict            *bool    `negatable:"" help:"Refuse what AWS refuses, such as the call of a function without an invoke permission. A new cluster is strict; with --no-strict, it only warns. 'postern warnings' names the known gaps that remain."`
 	DNSProfile        *string  `name:"dns-profile" help:"How fast changes of DNS names propagate: instant, fast, aws or hostile. A new cluster starts with fast under dev, and with instant under server." placeholder:"NAME"`
 	DNSProfileFile    string   `name:"dns-profile-file" help:"YAML file with a custom profile, instead of --dns-profile." placeholder:"FILE" type:"path"`
 	DNSSpeed          *float64 `name:"dns-speed" help:"Speed of the DNS clock: 60 runs a minute in a second, 0 freezes the clock. A new cluster starts with 1." placeholder:"N"`

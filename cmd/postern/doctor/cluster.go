@@ -78,6 +78,13 @@ func (c *Command) cluster(ctx context.Context) (all []finding) {
 	for _, held := range cli.EndingSoon(ctx, client) {
 		all = append(all, problem("certificate of "+held.Holder, held.File+" expires at "+held.Expires, held.Advice))
 	}
+	if stored, err := client.GetSettings(ctx, &adminv1.GetSettingsRequest{}); err == nil && !stored.GetSettings().GetStrict() {
+		all = append(all, finding{
+			Check: "strict mode", OK: true,
+			Found: "it is off, so a test can pass here and fail on AWS",
+			Fix:   "repair what `postern warnings` lists, then run `postern admin settings --strict`",
+		})
+	}
 	if !slices.ContainsFunc(all[before:], func(f finding) bool { return !f.OK }) {
 		all = append(
 			all,

@@ -45,7 +45,7 @@ func (s *served) checkCertificate(verb, path string, in *apigatewayv1.Integratio
 	if len(certificates) == 0 {
 		if insecure && !s.access.View.Settings().GetStrict() {
 			s.add(BackendCertificate, s.deployment, "On AWS, stage %s of API %s returns 500 if the certificate of %s has expired, does not "+
-				"cover that name or lacks its root certificate, despite insecureSkipVerification. Use --strict to check the certificate.",
+				"cover that name or lacks its root certificate, despite insecureSkipVerification. Strict mode checks the certificate.",
 				s.stage, s.api.ID, u.Hostname())
 		}
 		return

@@ -56,7 +56,7 @@ var Descriptions = map[Kind]string{
 	FunctionRoute: "A function's route to a VPN gateway, or to [something that is not loaded](existing.md), is assumed " +
 		"to lead to the internet.",
 	FunctionSandbox: "A function that exceeds its `EphemeralStorage` keeps running, and `MemorySize` " +
-		"is enforced only with `--strict` on Linux. Its output is logged " +
+		"is enforced only in strict mode on Linux. Its output is logged " +
 		"even if its role may not write logs. It can import [every package on the machine](lambda.md#runtimes), " +
 		"and runs on the machine's architecture. An invocation during an update runs the new code, where AWS runs the old code.",
 	HealthCheckTarget: "A [health check](health-checks.md) monitors an endpoint or a metric that Postern does not simulate.",

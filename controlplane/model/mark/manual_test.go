@@ -83,7 +83,7 @@ func leniencyTable(t *testing.T) []string {
 	if described := slices.Sorted(maps.Keys(leniencyTexts)); !slices.Equal(described, kinds) {
 		t.Fatalf("leniencyTexts describes %v, but the package leniency declares %v", described, kinds)
 	}
-	rows := []string{row("warning", "without `--strict`", "with `--strict`, as on AWS"), row("---", "---", "---")}
+	rows := []string{row("warning", "with `--no-strict`", "in strict mode, as on AWS"), row("---", "---", "---")}
 	for _, kind := range kinds {
 		rows = append(rows, row("`"+kind+"`", leniencyTexts[kind].lenient, leniencyTexts[kind].strict))
 	}

@@ -145,7 +145,8 @@ func (a *server) UpdateSettings(ctx context.Context, req *adminv1.UpdateSettings
 			}
 			after.DnsClock = propagation.ClockOf(before.GetDnsClock()).WithSpeed(a.cfg.Now(), speed).Proto()
 		}
-		if proto.Equal(before, after) {
+		// Record --no-strict even if it changes nothing, so that no other node of a new cluster applies the default.
+		if proto.Equal(before, after) && (given.Strict == nil || v.Get(state.SettingsKey()) != nil) {
 			return nil, nil
 		}
 		return putSettings(v, after), nil

@@ -47,7 +47,7 @@ func (r *Runner) invokeIfAllowed(w http.ResponseWriter, req *http.Request, one *
 			function.WriteError(w, http.StatusTooManyRequests, "TooManyRequestsException", "Rate Exceeded.")
 			return
 		}
-		one.warnOnce(problem + ". AWS would refuse the call, as --strict does; here it waits.")
+		one.warnOnce(problem + ". AWS would refuse the call, as strict mode does; here it waits.")
 	}
 	one.ServeHTTP(w, req)
 }

@@ -79,7 +79,7 @@ node:
   apiNames: []
   # The type of the Service for the AWS-compatible API.
   serviceType: ClusterIP
-  # More flags of `postern server`, such as [--strict].
+  # More flags of `postern server`, such as [--no-strict].
   extraArgs: []
   resources:
     requests: {cpu: 100m, memory: 256Mi}

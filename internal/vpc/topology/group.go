@@ -21,7 +21,7 @@ func (n *Network) Egress(from, to End, port int32) Hop {
 		hop = hop.byUnknownRule(rule)
 	} else {
 		hop.Passes = false
-		hop.Detail = fmt.Sprintf("no rule allows TCP %d to %s", port, to.addressText())
+		hop.Detail = fmt.Sprintf("no rule allows TCP %d to %s: add an egress rule", port, to.addressText())
 		hop.markUnknownIf(groupsMayAllow(from, port, true))
 	}
 	return hop

@@ -120,7 +120,7 @@ func (n *Network) Lenient(hop Hop) Hop {
 	if n.Strict || hop.Passes && !hop.Partial || hop.Kind == KindOutage {
 		return hop
 	}
-	detail := hop.Detail + ", which stops the connection on AWS; Postern enforces this only with --strict"
+	detail := hop.Detail + ", which stops the connection on AWS; Postern enforces this only in strict mode"
 	return Hop{
 		Kind:         hop.Kind,
 		Subject:      hop.Subject,

@@ -45,7 +45,8 @@ func must(t *testing.T, err error) {
 }
 
 func deployShop(t *testing.T) shop {
-	cluster := posterntest.Start(t)
+	// Some outcomes are those of a route that only strict mode enforces.
+	cluster := posterntest.Options{Lenient: true}.Start(t)
 	conn, err := channel.ToCluster(cluster.Addresses.API, insecure.NewCredentials())
 	must(t, err)
 	t.Cleanup(func() { conn.Close() })
