@@ -397,7 +397,9 @@ func outlivesResource(record *statev1.Record) bool {
 // cluster runs a cluster of one node and one edge until the test ends.
 func cluster(t *testing.T) local.Addresses {
 	t.Helper()
-	c, err := local.New(local.Config{Nodes: 1, Edges: 1, DefaultProfile: "instant"})
+	// The configurations name made-up certificates and load balancers, which only a lenient cluster accepts.
+	lenient := &adminv1.Settings{Strict: new(false)}
+	c, err := local.New(local.Config{Nodes: 1, Edges: 1, DefaultProfile: "instant", Settings: lenient})
 	if err != nil {
 		t.Fatal(err)
 	}
