@@ -208,8 +208,8 @@ kubernetes: $(RELEASED)/image.tar ## Tests: the Helm chart under load, on a real
 	test/hosts/kubernetes bin/kubernetes.test -test.v -test.timeout 25m -released $(RELEASED) -image bin/packages/*.image.tar
 
 .PHONY: upgrades
-upgrades: ## Tests: build each earlier release, and upgrade a cluster of it under load; `make test-slow` does so for the latest
-	$(GO) test -count=1 -timeout 60m -run 'TestUpgrade|TestSecretsAreSealed' ./test/release -earlier-releases
+upgrades: ## Tests: build the last release with stacks in clear text, and check that an upgrade encrypts them
+	$(GO) test -count=1 -timeout 60m -run TestSecretsAreSealed ./test/release -earlier-releases
 
 .PHONY: procs
 procs: ## Tests: tests that start, pause and kill real processes

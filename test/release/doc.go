@@ -1,6 +1,6 @@
 // Package release records the interfaces that users of the releases rely on, and compares the current code with them.
 //
-// testdata/interfaces describes releases: every command with its flags, the members of JSON output, the protocols, the
+// testdata/interfaces describes the latest release: every command with its flags, the members of JSON output, the protocols, the
 // metrics, and the exported names of the Go packages that the documentation offers. testdata/data contains a data
 // directory and a backup from every release, because the current code must be able to open all of them.
 // testdata/releases.txt lists the versions. `make release` adds all three for a commit, using the code of that commit.
