@@ -58,7 +58,6 @@ func TestGRPCClients(t *testing.T) {
 	c := startTrio(t, func(cfg *Config) {
 		cfg.Auth = AuthSigV4
 		cfg.RootKey = func(_, id, secret string) { keys <- aws.Credentials{AccessKeyID: id, SecretAccessKey: secret} }
-		cfg.RequireSignedMessages = cfg.ID == "n1"
 		cfg.APITLS = cfg.ID == "n2"
 	})
 	key := <-keys
@@ -75,8 +74,8 @@ func TestGRPCClients(t *testing.T) {
 	}
 	for _, node := range c.nodes {
 		t.Run("signatures at "+node.cfg.ID, func(t *testing.T) {
-			checkSignatures(t, dial(node.cfg.API.Addr().String(), node.cfg.APITLS), key, node.cfg.RequireSignedMessages)
-			checkSignatures(t, dial(node.cfg.GRPC.Addr().String(), true), key, node.cfg.RequireSignedMessages)
+			checkSignatures(t, dial(node.cfg.API.Addr().String(), node.cfg.APITLS), key)
+			checkSignatures(t, dial(node.cfg.GRPC.Addr().String(), true), key)
 		})
 	}
 	t.Run("conflicts", func(t *testing.T) {
@@ -86,7 +85,7 @@ func TestGRPCClients(t *testing.T) {
 	})
 }
 
-func checkSignatures(t *testing.T, conn *grpc.ClientConn, key aws.Credentials, required bool) {
+func checkSignatures(t *testing.T, conn *grpc.ClientConn, key aws.Credentials) {
 	create := func(name string) []byte {
 		return prepared(proto.Marshal(&apigatewayv1.CreateRestApiRequest{Name: &name}))
 	}
@@ -102,7 +101,7 @@ func checkSignatures(t *testing.T, conn *grpc.ClientConn, key aws.Credentials, r
 		{adminv1.Admin_Wait_FullMethodName, wait(30_000), wait(40_000)},
 	} {
 		legacy := func(c *rawCall) {
-			r := grpcsig.LegacyRequest(c.method, nil)
+			r := grpcsig.Read(c.method, metadata.Pairs("x-amz-content-sha256", sigv4.Unsigned)).Request
 			prepared(0, v4.NewSigner().SignHTTP(t.Context(), key, r, sigv4.Unsigned, grpcsig.Service, "us-east-1", time.Now()))
 			c.md = metadata.MD{}
 			for name, values := range r.Header {
@@ -119,11 +118,7 @@ func checkSignatures(t *testing.T, conn *grpc.ClientConn, key aws.Credentials, r
 		with := func(name string, values ...string) func(*rawCall) {
 			return func(c *rawCall) { c.md.Set(name, values...) }
 		}
-		const mismatch, stripped = "does not match", "lost the signature of its message"
-		legacyRefusal := ""
-		if required {
-			legacyRefusal = "(--require-signed-messages): upgrade"
-		}
+		const mismatch, stripped = "does not match", "does not cover the message"
 		for _, test := range []struct {
 			name    string
 			change  func(*rawCall)
@@ -131,7 +126,7 @@ func checkSignatures(t *testing.T, conn *grpc.ClientConn, key aws.Credentials, r
 		}{
 			{"unchanged", func(*rawCall) {}, ""},
 			{"with a trace", with("traceparent", "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"), ""},
-			{"legacy", legacy, legacyRefusal},
+			{"legacy", legacy, stripped},
 			{"another message", func(c *rawCall) { c.message = original.other }, "send exactly the bytes"},
 			{"another hash", with("x-amz-content-sha256", strings.Repeat("0", 64)), mismatch},
 			{"another method", func(c *rawCall) {
@@ -145,18 +140,12 @@ func checkSignatures(t *testing.T, conn *grpc.ClientConn, key aws.Credentials, r
 			{"another idempotency key", with("idempotency_key", "c"), mismatch},
 			{"a split idempotency key", with("idempotency_key", "a", "b c"), "must have one value"},
 			{"a padded idempotency key", with("idempotency_key", "a,b  c"), "must have one value"},
-			{"no full signature", without("postern-authorization"), mismatch},
+			{"as a command of release 1.8.0 sends it", func(c *rawCall) {
+				c.md.Set("postern-authorization", c.md.Get("authorization")...)
+				c.md.Set("authorization", "ignored")
+			}, ""},
 			{"no hash", without("x-amz-content-sha256"), stripped},
-			{"only the fallback", without("postern-authorization", "x-amz-content-sha256"), stripped},
 			{"an unsigned payload", with("x-amz-content-sha256", sigv4.Unsigned), stripped},
-			{"the full signature as a legacy one", func(c *rawCall) {
-				c.md.Set("authorization", c.md.Get("postern-authorization")...)
-				without("postern-authorization", "x-amz-content-sha256")(c)
-			}, mismatch},
-			{"the fallback with another region", func(c *rawCall) {
-				c.md.Set("authorization", strings.Replace(c.md.Get("authorization")[0], grpcsig.FallbackRegion, "us-east-1", 1))
-				without("postern-authorization", "x-amz-content-sha256")(c)
-			}, mismatch},
 		} {
 			md := metadata.Pairs(envelope.Account, firstAccount, "idempotency_key", "a,b c")
 			call := rawCall{method: original.method, message: original.message}

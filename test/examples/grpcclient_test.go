@@ -18,7 +18,7 @@ func TestGRPCClient(t *testing.T) {
 		t.Fatalf("build the example: %v\n%s", err, out)
 	}
 	c, err := clusters.New(clusters.Config{
-		Binary: binary, Dir: t.TempDir(), Nodes: 1, Auth: "sigv4", NodeArgs: []string{"--require-signed-messages"},
+		Binary: binary, Dir: t.TempDir(), Nodes: 1, Auth: "sigv4",
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -6,13 +6,11 @@ import (
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/controlplane/api/grpcsig"
-	"github.com/posternhq/postern/internal/aws/sigv4"
 	"github.com/posternhq/postern/internal/pki"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
@@ -23,13 +21,9 @@ func TestAdmit(t *testing.T) {
 	g := w.guard()
 	const method = adminv1.Admin_Status_FullMethodName
 	signed := func(secret string) metadata.MD {
-		r := grpcsig.LegacyRequest(method, nil)
-		if err := v4.NewSigner().SignHTTP(t.Context(), aws.Credentials{AccessKeyID: "AKIADEV", SecretAccessKey: secret}, r, sigv4.Unsigned, grpcsig.Service, "us-east-1", now); err != nil {
+		md, err := grpcsig.Sign(t.Context(), aws.Credentials{AccessKeyID: "AKIADEV", SecretAccessKey: secret}, method, nil, nil, now)
+		if err != nil {
 			t.Fatal(err)
-		}
-		md := metadata.MD{}
-		for name, values := range r.Header {
-			md.Set(name, values...)
 		}
 		return md
 	}

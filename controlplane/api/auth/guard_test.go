@@ -24,7 +24,6 @@ import (
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/controlplane/model/identity"
 	"github.com/posternhq/postern/controlplane/state"
-	"github.com/posternhq/postern/internal/aws/sigv4"
 	"github.com/posternhq/postern/internal/pki"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
@@ -500,13 +499,10 @@ func TestGRPC(t *testing.T) {
 	w.user(statement("Allow", "postern:Status", "*", ""))
 	g := w.guard()
 	sign := func(method string, at time.Time) context.Context {
-		r := grpcsig.LegacyRequest(method, nil)
-		if err := v4.NewSigner().SignHTTP(t.Context(), aws.Credentials{AccessKeyID: "AKIADEV", SecretAccessKey: "secret"}, r, sigv4.Unsigned, grpcsig.Service, "us-east-1", at); err != nil {
-			t.Fatal(err)
-		}
 		md := metadata.Pairs(envelope.Account, "999999999999", envelope.AccessKey, "AKIAOTHER")
-		for name, values := range r.Header {
-			md.Set(name, values...)
+		md, err := grpcsig.Sign(t.Context(), aws.Credentials{AccessKeyID: "AKIADEV", SecretAccessKey: "secret"}, method, md, nil, at)
+		if err != nil {
+			t.Fatal(err)
 		}
 		return metadata.NewIncomingContext(t.Context(), md)
 	}

@@ -4,13 +4,11 @@ import (
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	"google.golang.org/grpc/metadata"
 
 	"github.com/posternhq/postern/controlplane/api/grpcsig"
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/controlplane/model/identity"
-	"github.com/posternhq/postern/internal/aws/sigv4"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -32,14 +30,9 @@ func TestSignatureSelectsAccountOfOpenGRPCCall(t *testing.T) {
 		{keyID: "test", want: ""},
 		{keyID: "444455556666", named: "777788889999", want: "777788889999"},
 	} {
-		r := grpcsig.LegacyRequest(method, nil)
-		keys := aws.Credentials{AccessKeyID: test.keyID, SecretAccessKey: "any"}
-		if err := v4.NewSigner().SignHTTP(t.Context(), keys, r, sigv4.Unsigned, grpcsig.Service, "us-east-1", now); err != nil {
+		md, err := grpcsig.Sign(t.Context(), aws.Credentials{AccessKeyID: test.keyID, SecretAccessKey: "any"}, method, nil, nil, now)
+		if err != nil {
 			t.Fatal(err)
-		}
-		md := metadata.MD{}
-		for name, values := range r.Header {
-			md.Set(name, values...)
 		}
 		if test.named != "" {
 			md.Set(envelope.Account, test.named)
