@@ -126,45 +126,21 @@ func TestHandshake(t *testing.T) {
 }
 
 func TestHandshakeChecksTarget(t *testing.T) {
-	for _, older := range []bool{false, true} {
-		for _, target := range []string{"b", "c", "bx", strings.Repeat("b", 300)} {
-			from := newTestAdmission(t, testNode{id: "a"})
-			from.recordAdmitted(target, older)
-			err := connect(t, from, newTestAdmission(t, testNode{id: "b"}), target)
-			if (err == nil) != (target == "b") {
-				t.Errorf("a connection for %q to node b (older release: %v) returned %v", target, older, err)
-			}
+	for _, target := range []string{"b", "c", "bx", strings.Repeat("b", 300)} {
+		err := connect(t, newTestAdmission(t, testNode{id: "a"}), newTestAdmission(t, testNode{id: "b"}), target)
+		if (err == nil) != (target == "b") {
+			t.Errorf("a connection for %q to node b returned %v", target, err)
 		}
 	}
 }
 
-func TestOlderReleaseNeedsOlderMember(t *testing.T) {
-	from := newTestAdmission(t, testNode{id: "a"})
-	from.recordAdmitted("b", true)
-	to := newTestAdmission(t, testNode{id: "b", cluster: Identity{ID: "first"}, members: []string{"a", "b"}})
-	to.recordAdmitted("stranger", true)
-	if connect(t, from, to, "b") == nil {
-		t.Error("a cluster without older members accepted the older handshake")
-	}
-	to.recordAdmitted("a", true)
-	if err := connect(t, from, to, "b"); err != nil {
-		t.Errorf("a downgraded member was refused: %v", err)
-	}
-}
-
-func TestRestoredClusterRefusesUnknownOlderNode(t *testing.T) {
-	restored := Identity{Origin: "backup", RestoredAt: time.Unix(1, 0)}
-	a := newTestAdmission(t, testNode{id: "a", cluster: restored, records: map[string]string{"b": "known"}})
-	for _, test := range []struct {
-		response *clusterv1.IntroduceResponse
-		admitted bool
-	}{
-		{&clusterv1.IntroduceResponse{Id: "b", Instance: "known", Members: []string{"a", "b"}}, true},
-		{&clusterv1.IntroduceResponse{Id: "c", Instance: "empty"}, true},
-		{&clusterv1.IntroduceResponse{Id: "c", Instance: "old", Members: []string{"a", "c"}}, false},
-	} {
-		if err := a.checkIntroduction(test.response); (err == nil) != test.admitted {
-			t.Errorf("checkIntroduction(%v) = %v; want admitted = %v", test.response, err, test.admitted)
+func TestNodeWithoutADescriptionIsRefused(t *testing.T) {
+	a := newTestAdmission(t, testNode{id: "a"})
+	_, connection := a.acceptHandshake(bytes.NewBufferString("\x01\x01a"))
+	introduction := a.checkIntroduction(&clusterv1.IntroduceResponse{Id: "b", Instance: "known"})
+	for _, err := range []error{connection, introduction, a.checkDescription(nil)} {
+		if err == nil || !strings.Contains(err.Error(), "upgrade it to 1.8.0") {
+			t.Errorf("got %v, want a refusal that names the step to take", err)
 		}
 	}
 }

@@ -62,7 +62,7 @@ func TestGate(t *testing.T) {
 	}
 	admission := newTestAdmission(t, testNode{id: "n1"})
 	// The older handshake has no response, so Dial returns before the test reads the accepted connection.
-	admission.recordAdmitted("n1", true)
+	admission.recordAdmitted("n1")
 	g := newGatedStreamLayer(tcp{ln}, admission, "n1:4781")
 	defer func() { _ = g.Close() }()
 	if g.Addr().String() != "n1:4781" {

@@ -764,397 +764,6 @@ func (x *ReadContentResponse) GetData() []byte {
 	return nil
 }
 
-type ForwardRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the first message: a random id, and the term in which the writes may be proposed.
-	Session string           `protobuf:"bytes,1,opt,name=session,proto3" json:"session,omitempty"`
-	Term    uint64           `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
-	Calls   []*ForwardedCall `protobuf:"bytes,3,rep,name=calls,proto3" json:"calls,omitempty"`
-	// The ids of calls whose clients have disconnected.
-	Cancelled     []uint64 `protobuf:"varint,4,rep,packed,name=cancelled,proto3" json:"cancelled,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ForwardRequest) Reset() {
-	*x = ForwardRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[13]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ForwardRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ForwardRequest) ProtoMessage() {}
-
-func (x *ForwardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[13]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ForwardRequest.ProtoReflect.Descriptor instead.
-func (*ForwardRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{13}
-}
-
-func (x *ForwardRequest) GetSession() string {
-	if x != nil {
-		return x.Session
-	}
-	return ""
-}
-
-func (x *ForwardRequest) GetTerm() uint64 {
-	if x != nil {
-		return x.Term
-	}
-	return 0
-}
-
-func (x *ForwardRequest) GetCalls() []*ForwardedCall {
-	if x != nil {
-		return x.Calls
-	}
-	return nil
-}
-
-func (x *ForwardRequest) GetCancelled() []uint64 {
-	if x != nil {
-		return x.Cancelled
-	}
-	return nil
-}
-
-type ForwardedCall struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	Method        string                 `protobuf:"bytes,2,opt,name=method,proto3" json:"method,omitempty"`
-	Request       []byte                 `protobuf:"bytes,3,opt,name=request,proto3" json:"request,omitempty"`
-	Metadata      []*Header              `protobuf:"bytes,4,rep,name=metadata,proto3" json:"metadata,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ForwardedCall) Reset() {
-	*x = ForwardedCall{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[14]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ForwardedCall) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ForwardedCall) ProtoMessage() {}
-
-func (x *ForwardedCall) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[14]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ForwardedCall.ProtoReflect.Descriptor instead.
-func (*ForwardedCall) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{14}
-}
-
-func (x *ForwardedCall) GetId() uint64 {
-	if x != nil {
-		return x.Id
-	}
-	return 0
-}
-
-func (x *ForwardedCall) GetMethod() string {
-	if x != nil {
-		return x.Method
-	}
-	return ""
-}
-
-func (x *ForwardedCall) GetRequest() []byte {
-	if x != nil {
-		return x.Request
-	}
-	return nil
-}
-
-func (x *ForwardedCall) GetMetadata() []*Header {
-	if x != nil {
-		return x.Metadata
-	}
-	return nil
-}
-
-type Header struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	Values        []string               `protobuf:"bytes,2,rep,name=values,proto3" json:"values,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Header) Reset() {
-	*x = Header{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[15]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Header) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Header) ProtoMessage() {}
-
-func (x *Header) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[15]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Header.ProtoReflect.Descriptor instead.
-func (*Header) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{15}
-}
-
-func (x *Header) GetKey() string {
-	if x != nil {
-		return x.Key
-	}
-	return ""
-}
-
-func (x *Header) GetValues() []string {
-	if x != nil {
-		return x.Values
-	}
-	return nil
-}
-
-type ForwardResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Answers       []*ForwardedAnswer     `protobuf:"bytes,1,rep,name=answers,proto3" json:"answers,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ForwardResponse) Reset() {
-	*x = ForwardResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[16]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ForwardResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ForwardResponse) ProtoMessage() {}
-
-func (x *ForwardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[16]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ForwardResponse.ProtoReflect.Descriptor instead.
-func (*ForwardResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{16}
-}
-
-func (x *ForwardResponse) GetAnswers() []*ForwardedAnswer {
-	if x != nil {
-		return x.Answers
-	}
-	return nil
-}
-
-type ForwardedAnswer struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// The id of the call.
-	Id            uint64    `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	Response      []byte    `protobuf:"bytes,2,opt,name=response,proto3" json:"response,omitempty"`
-	Error         []byte    `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"` // a google.rpc.Status; empty on success
-	Metadata      []*Header `protobuf:"bytes,4,rep,name=metadata,proto3" json:"metadata,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ForwardedAnswer) Reset() {
-	*x = ForwardedAnswer{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[17]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ForwardedAnswer) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ForwardedAnswer) ProtoMessage() {}
-
-func (x *ForwardedAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[17]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ForwardedAnswer.ProtoReflect.Descriptor instead.
-func (*ForwardedAnswer) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{17}
-}
-
-func (x *ForwardedAnswer) GetId() uint64 {
-	if x != nil {
-		return x.Id
-	}
-	return 0
-}
-
-func (x *ForwardedAnswer) GetResponse() []byte {
-	if x != nil {
-		return x.Response
-	}
-	return nil
-}
-
-func (x *ForwardedAnswer) GetError() []byte {
-	if x != nil {
-		return x.Error
-	}
-	return nil
-}
-
-func (x *ForwardedAnswer) GetMetadata() []*Header {
-	if x != nil {
-		return x.Metadata
-	}
-	return nil
-}
-
-type SettleRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Session       string                 `protobuf:"bytes,1,opt,name=session,proto3" json:"session,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *SettleRequest) Reset() {
-	*x = SettleRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[18]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *SettleRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*SettleRequest) ProtoMessage() {}
-
-func (x *SettleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[18]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use SettleRequest.ProtoReflect.Descriptor instead.
-func (*SettleRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{18}
-}
-
-func (x *SettleRequest) GetSession() string {
-	if x != nil {
-		return x.Session
-	}
-	return ""
-}
-
-type SettleResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *SettleResponse) Reset() {
-	*x = SettleResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[19]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *SettleResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*SettleResponse) ProtoMessage() {}
-
-func (x *SettleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[19]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use SettleResponse.ProtoReflect.Descriptor instead.
-func (*SettleResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{19}
-}
-
-func (x *SettleResponse) GetIndex() uint64 {
-	if x != nil {
-		return x.Index
-	}
-	return 0
-}
-
 type ReadIndexRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1163,7 +772,7 @@ type ReadIndexRequest struct {
 
 func (x *ReadIndexRequest) Reset() {
 	*x = ReadIndexRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[20]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1175,7 +784,7 @@ func (x *ReadIndexRequest) String() string {
 func (*ReadIndexRequest) ProtoMessage() {}
 
 func (x *ReadIndexRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[20]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1188,7 +797,7 @@ func (x *ReadIndexRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndexRequest.ProtoReflect.Descriptor instead.
 func (*ReadIndexRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{20}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{13}
 }
 
 type ReadIndexResponse struct {
@@ -1200,7 +809,7 @@ type ReadIndexResponse struct {
 
 func (x *ReadIndexResponse) Reset() {
 	*x = ReadIndexResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[21]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1212,7 +821,7 @@ func (x *ReadIndexResponse) String() string {
 func (*ReadIndexResponse) ProtoMessage() {}
 
 func (x *ReadIndexResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[21]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1225,7 +834,7 @@ func (x *ReadIndexResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndexResponse.ProtoReflect.Descriptor instead.
 func (*ReadIndexResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{21}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ReadIndexResponse) GetIndex() uint64 {
@@ -1246,7 +855,7 @@ type ReportPlacesRequest struct {
 
 func (x *ReportPlacesRequest) Reset() {
 	*x = ReportPlacesRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[22]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1258,7 +867,7 @@ func (x *ReportPlacesRequest) String() string {
 func (*ReportPlacesRequest) ProtoMessage() {}
 
 func (x *ReportPlacesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[22]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1271,7 +880,7 @@ func (x *ReportPlacesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportPlacesRequest.ProtoReflect.Descriptor instead.
 func (*ReportPlacesRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{22}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ReportPlacesRequest) GetNode() string {
@@ -1315,7 +924,7 @@ type PlaceReport struct {
 
 func (x *PlaceReport) Reset() {
 	*x = PlaceReport{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[23]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1327,7 +936,7 @@ func (x *PlaceReport) String() string {
 func (*PlaceReport) ProtoMessage() {}
 
 func (x *PlaceReport) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[23]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1340,7 +949,7 @@ func (x *PlaceReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceReport.ProtoReflect.Descriptor instead.
 func (*PlaceReport) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{23}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PlaceReport) GetPlace() string {
@@ -1425,7 +1034,7 @@ type ReportPlacesResponse struct {
 
 func (x *ReportPlacesResponse) Reset() {
 	*x = ReportPlacesResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[24]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1437,7 +1046,7 @@ func (x *ReportPlacesResponse) String() string {
 func (*ReportPlacesResponse) ProtoMessage() {}
 
 func (x *ReportPlacesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[24]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1450,7 +1059,7 @@ func (x *ReportPlacesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportPlacesResponse.ProtoReflect.Descriptor instead.
 func (*ReportPlacesResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{24}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReportPlacesResponse) GetIndex() uint64 {
@@ -1476,7 +1085,7 @@ type RecordUsageRequest struct {
 
 func (x *RecordUsageRequest) Reset() {
 	*x = RecordUsageRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[25]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1488,7 +1097,7 @@ func (x *RecordUsageRequest) String() string {
 func (*RecordUsageRequest) ProtoMessage() {}
 
 func (x *RecordUsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[25]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1501,7 +1110,7 @@ func (x *RecordUsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordUsageRequest.ProtoReflect.Descriptor instead.
 func (*RecordUsageRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{25}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RecordUsageRequest) GetReports() []*EdgeUsage {
@@ -1521,7 +1130,7 @@ type EdgeUsage struct {
 
 func (x *EdgeUsage) Reset() {
 	*x = EdgeUsage{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[26]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1533,7 +1142,7 @@ func (x *EdgeUsage) String() string {
 func (*EdgeUsage) ProtoMessage() {}
 
 func (x *EdgeUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[26]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1546,7 +1155,7 @@ func (x *EdgeUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeUsage.ProtoReflect.Descriptor instead.
 func (*EdgeUsage) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{26}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *EdgeUsage) GetEdge() string {
@@ -1571,7 +1180,7 @@ type RecordUsageResponse struct {
 
 func (x *RecordUsageResponse) Reset() {
 	*x = RecordUsageResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[27]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1583,7 +1192,7 @@ func (x *RecordUsageResponse) String() string {
 func (*RecordUsageResponse) ProtoMessage() {}
 
 func (x *RecordUsageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[27]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1596,7 +1205,7 @@ func (x *RecordUsageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordUsageResponse.ProtoReflect.Descriptor instead.
 func (*RecordUsageResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{27}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 type AskRequest struct {
@@ -1609,7 +1218,7 @@ type AskRequest struct {
 
 func (x *AskRequest) Reset() {
 	*x = AskRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[28]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1621,7 +1230,7 @@ func (x *AskRequest) String() string {
 func (*AskRequest) ProtoMessage() {}
 
 func (x *AskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[28]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1634,7 +1243,7 @@ func (x *AskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskRequest.ProtoReflect.Descriptor instead.
 func (*AskRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{28}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *AskRequest) GetDomain() v1.Domain {
@@ -1661,7 +1270,7 @@ type AskResponse struct {
 
 func (x *AskResponse) Reset() {
 	*x = AskResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[29]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1673,7 +1282,7 @@ func (x *AskResponse) String() string {
 func (*AskResponse) ProtoMessage() {}
 
 func (x *AskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[29]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1686,7 +1295,7 @@ func (x *AskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskResponse.ProtoReflect.Descriptor instead.
 func (*AskResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{29}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AskResponse) GetReplies() []*Reply {
@@ -1709,7 +1318,7 @@ type Reply struct {
 
 func (x *Reply) Reset() {
 	*x = Reply{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[30]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1721,7 +1330,7 @@ func (x *Reply) String() string {
 func (*Reply) ProtoMessage() {}
 
 func (x *Reply) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[30]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1734,7 +1343,7 @@ func (x *Reply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reply.ProtoReflect.Descriptor instead.
 func (*Reply) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{30}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Reply) GetCarrier() string {
@@ -1762,7 +1371,7 @@ type JoinRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Id      string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Address string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
-	// Asks for a vote. A node sets it once it has caught up; older releases always set it. A voter remains one without it.
+	// Asks for a vote. A node sets it once it has caught up. A voter remains one without it.
 	Voter bool `protobuf:"varint,3,opt,name=voter,proto3" json:"voter,omitempty"`
 	// Instance number of the node's data folder.
 	Instance string `protobuf:"bytes,4,opt,name=instance,proto3" json:"instance,omitempty"`
@@ -1777,7 +1386,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[31]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1789,7 +1398,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[31]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1802,7 +1411,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{31}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *JoinRequest) GetId() string {
@@ -1855,7 +1464,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[32]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1867,7 +1476,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[32]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1880,7 +1489,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{32}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 type SetSuffrageRequest struct {
@@ -1894,7 +1503,7 @@ type SetSuffrageRequest struct {
 
 func (x *SetSuffrageRequest) Reset() {
 	*x = SetSuffrageRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[33]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1906,7 +1515,7 @@ func (x *SetSuffrageRequest) String() string {
 func (*SetSuffrageRequest) ProtoMessage() {}
 
 func (x *SetSuffrageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[33]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1919,7 +1528,7 @@ func (x *SetSuffrageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSuffrageRequest.ProtoReflect.Descriptor instead.
 func (*SetSuffrageRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{33}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SetSuffrageRequest) GetId() string {
@@ -1944,7 +1553,7 @@ type SetSuffrageResponse struct {
 
 func (x *SetSuffrageResponse) Reset() {
 	*x = SetSuffrageResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[34]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1956,7 +1565,7 @@ func (x *SetSuffrageResponse) String() string {
 func (*SetSuffrageResponse) ProtoMessage() {}
 
 func (x *SetSuffrageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[34]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1969,7 +1578,7 @@ func (x *SetSuffrageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSuffrageResponse.ProtoReflect.Descriptor instead.
 func (*SetSuffrageResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{34}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 type IntroduceRequest struct {
@@ -1986,7 +1595,7 @@ type IntroduceRequest struct {
 
 func (x *IntroduceRequest) Reset() {
 	*x = IntroduceRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[35]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1998,7 +1607,7 @@ func (x *IntroduceRequest) String() string {
 func (*IntroduceRequest) ProtoMessage() {}
 
 func (x *IntroduceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[35]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2011,7 +1620,7 @@ func (x *IntroduceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntroduceRequest.ProtoReflect.Descriptor instead.
 func (*IntroduceRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{35}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *IntroduceRequest) GetId() string {
@@ -2064,7 +1673,7 @@ type IntroduceResponse struct {
 
 func (x *IntroduceResponse) Reset() {
 	*x = IntroduceResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[36]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2076,7 +1685,7 @@ func (x *IntroduceResponse) String() string {
 func (*IntroduceResponse) ProtoMessage() {}
 
 func (x *IntroduceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[36]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2089,7 +1698,7 @@ func (x *IntroduceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IntroduceResponse.ProtoReflect.Descriptor instead.
 func (*IntroduceResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{36}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *IntroduceResponse) GetId() string {
@@ -2165,7 +1774,7 @@ type ClusterIdentity struct {
 
 func (x *ClusterIdentity) Reset() {
 	*x = ClusterIdentity{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[37]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2177,7 +1786,7 @@ func (x *ClusterIdentity) String() string {
 func (*ClusterIdentity) ProtoMessage() {}
 
 func (x *ClusterIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[37]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2190,7 +1799,7 @@ func (x *ClusterIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterIdentity.ProtoReflect.Descriptor instead.
 func (*ClusterIdentity) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{37}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ClusterIdentity) GetId() string {
@@ -2237,7 +1846,7 @@ type NodeDescription struct {
 
 func (x *NodeDescription) Reset() {
 	*x = NodeDescription{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[38]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2249,7 +1858,7 @@ func (x *NodeDescription) String() string {
 func (*NodeDescription) ProtoMessage() {}
 
 func (x *NodeDescription) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[38]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2262,7 +1871,7 @@ func (x *NodeDescription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDescription.ProtoReflect.Descriptor instead.
 func (*NodeDescription) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{38}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *NodeDescription) GetId() string {
@@ -2314,7 +1923,7 @@ type Greeting struct {
 
 func (x *Greeting) Reset() {
 	*x = Greeting{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[39]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2326,7 +1935,7 @@ func (x *Greeting) String() string {
 func (*Greeting) ProtoMessage() {}
 
 func (x *Greeting) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[39]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2339,7 +1948,7 @@ func (x *Greeting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Greeting.ProtoReflect.Descriptor instead.
 func (*Greeting) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{39}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Greeting) GetNode() *NodeDescription {
@@ -2374,7 +1983,7 @@ type IdentityEntry struct {
 
 func (x *IdentityEntry) Reset() {
 	*x = IdentityEntry{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[40]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2386,7 +1995,7 @@ func (x *IdentityEntry) String() string {
 func (*IdentityEntry) ProtoMessage() {}
 
 func (x *IdentityEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[40]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2399,7 +2008,7 @@ func (x *IdentityEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentityEntry.ProtoReflect.Descriptor instead.
 func (*IdentityEntry) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{40}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *IdentityEntry) GetCluster() *ClusterIdentity {
@@ -2420,7 +2029,7 @@ type IsMemberRequest struct {
 
 func (x *IsMemberRequest) Reset() {
 	*x = IsMemberRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[41]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2432,7 +2041,7 @@ func (x *IsMemberRequest) String() string {
 func (*IsMemberRequest) ProtoMessage() {}
 
 func (x *IsMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[41]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2445,7 +2054,7 @@ func (x *IsMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IsMemberRequest.ProtoReflect.Descriptor instead.
 func (*IsMemberRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{41}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *IsMemberRequest) GetId() string {
@@ -2471,7 +2080,7 @@ type IsMemberResponse struct {
 
 func (x *IsMemberResponse) Reset() {
 	*x = IsMemberResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[42]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2483,7 +2092,7 @@ func (x *IsMemberResponse) String() string {
 func (*IsMemberResponse) ProtoMessage() {}
 
 func (x *IsMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[42]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2496,7 +2105,7 @@ func (x *IsMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IsMemberResponse.ProtoReflect.Descriptor instead.
 func (*IsMemberResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{42}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *IsMemberResponse) GetMember() bool {
@@ -2516,7 +2125,7 @@ type WitnessRequest struct {
 
 func (x *WitnessRequest) Reset() {
 	*x = WitnessRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[43]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2528,7 +2137,7 @@ func (x *WitnessRequest) String() string {
 func (*WitnessRequest) ProtoMessage() {}
 
 func (x *WitnessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[43]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2541,7 +2150,7 @@ func (x *WitnessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WitnessRequest.ProtoReflect.Descriptor instead.
 func (*WitnessRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{43}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *WitnessRequest) GetLeader() string {
@@ -2566,7 +2175,7 @@ type WitnessResponse struct {
 
 func (x *WitnessResponse) Reset() {
 	*x = WitnessResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[44]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2578,7 +2187,7 @@ func (x *WitnessResponse) String() string {
 func (*WitnessResponse) ProtoMessage() {}
 
 func (x *WitnessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[44]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2591,7 +2200,7 @@ func (x *WitnessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WitnessResponse.ProtoReflect.Descriptor instead.
 func (*WitnessResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{44}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *WitnessResponse) GetGone() bool {
@@ -2638,7 +2247,7 @@ type LinkReport struct {
 
 func (x *LinkReport) Reset() {
 	*x = LinkReport{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[45]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2650,7 +2259,7 @@ func (x *LinkReport) String() string {
 func (*LinkReport) ProtoMessage() {}
 
 func (x *LinkReport) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[45]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2663,7 +2272,7 @@ func (x *LinkReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkReport.ProtoReflect.Descriptor instead.
 func (*LinkReport) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{45}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *LinkReport) GetId() string {
@@ -2703,7 +2312,7 @@ type PingRequest struct {
 
 func (x *PingRequest) Reset() {
 	*x = PingRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[46]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2715,7 +2324,7 @@ func (x *PingRequest) String() string {
 func (*PingRequest) ProtoMessage() {}
 
 func (x *PingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[46]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2728,7 +2337,7 @@ func (x *PingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PingRequest.ProtoReflect.Descriptor instead.
 func (*PingRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{46}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *PingRequest) GetReport() *LinkReport {
@@ -2749,7 +2358,7 @@ type PingResponse struct {
 
 func (x *PingResponse) Reset() {
 	*x = PingResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[47]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2761,7 +2370,7 @@ func (x *PingResponse) String() string {
 func (*PingResponse) ProtoMessage() {}
 
 func (x *PingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[47]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2774,7 +2383,7 @@ func (x *PingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PingResponse.ProtoReflect.Descriptor instead.
 func (*PingResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{47}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *PingResponse) GetReport() *LinkReport {
@@ -2799,7 +2408,7 @@ type ProgressRequest struct {
 
 func (x *ProgressRequest) Reset() {
 	*x = ProgressRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[48]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2811,7 +2420,7 @@ func (x *ProgressRequest) String() string {
 func (*ProgressRequest) ProtoMessage() {}
 
 func (x *ProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[48]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2824,7 +2433,7 @@ func (x *ProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressRequest.ProtoReflect.Descriptor instead.
 func (*ProgressRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{48}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{41}
 }
 
 type ProgressResponse struct {
@@ -2852,7 +2461,7 @@ type ProgressResponse struct {
 
 func (x *ProgressResponse) Reset() {
 	*x = ProgressResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[49]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2864,7 +2473,7 @@ func (x *ProgressResponse) String() string {
 func (*ProgressResponse) ProtoMessage() {}
 
 func (x *ProgressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[49]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2877,7 +2486,7 @@ func (x *ProgressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressResponse.ProtoReflect.Descriptor instead.
 func (*ProgressResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{49}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ProgressResponse) GetApplied() uint64 {
@@ -2959,7 +2568,7 @@ type RecordCallRequest struct {
 
 func (x *RecordCallRequest) Reset() {
 	*x = RecordCallRequest{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[50]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2971,7 +2580,7 @@ func (x *RecordCallRequest) String() string {
 func (*RecordCallRequest) ProtoMessage() {}
 
 func (x *RecordCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[50]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2984,7 +2593,7 @@ func (x *RecordCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordCallRequest.ProtoReflect.Descriptor instead.
 func (*RecordCallRequest) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{50}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *RecordCallRequest) GetCall() *v12.ObservedCall {
@@ -3002,7 +2611,7 @@ type RecordCallResponse struct {
 
 func (x *RecordCallResponse) Reset() {
 	*x = RecordCallResponse{}
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[51]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3014,7 +2623,7 @@ func (x *RecordCallResponse) String() string {
 func (*RecordCallResponse) ProtoMessage() {}
 
 func (x *RecordCallResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[51]
+	mi := &file_postern_cluster_v1_cluster_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3027,7 +2636,7 @@ func (x *RecordCallResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordCallResponse.ProtoReflect.Descriptor instead.
 func (*RecordCallResponse) Descriptor() ([]byte, []int) {
-	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{51}
+	return file_postern_cluster_v1_cluster_proto_rawDescGZIP(), []int{44}
 }
 
 var File_postern_cluster_v1_cluster_proto protoreflect.FileDescriptor
@@ -3078,31 +2687,7 @@ const file_postern_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x12ReadContentRequest\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\fR\x06sha256\")\n" +
 	"\x13ReadContentResponse\x12\x12\n" +
-	"\x04data\x18\x01 \x01(\fR\x04data\"\x95\x01\n" +
-	"\x0eForwardRequest\x12\x18\n" +
-	"\asession\x18\x01 \x01(\tR\asession\x12\x12\n" +
-	"\x04term\x18\x02 \x01(\x04R\x04term\x127\n" +
-	"\x05calls\x18\x03 \x03(\v2!.postern.cluster.v1.ForwardedCallR\x05calls\x12\x1c\n" +
-	"\tcancelled\x18\x04 \x03(\x04R\tcancelled\"\x89\x01\n" +
-	"\rForwardedCall\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x16\n" +
-	"\x06method\x18\x02 \x01(\tR\x06method\x12\x18\n" +
-	"\arequest\x18\x03 \x01(\fR\arequest\x126\n" +
-	"\bmetadata\x18\x04 \x03(\v2\x1a.postern.cluster.v1.HeaderR\bmetadata\"2\n" +
-	"\x06Header\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12\x16\n" +
-	"\x06values\x18\x02 \x03(\tR\x06values\"P\n" +
-	"\x0fForwardResponse\x12=\n" +
-	"\aanswers\x18\x01 \x03(\v2#.postern.cluster.v1.ForwardedAnswerR\aanswers\"\x8b\x01\n" +
-	"\x0fForwardedAnswer\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1a\n" +
-	"\bresponse\x18\x02 \x01(\fR\bresponse\x12\x14\n" +
-	"\x05error\x18\x03 \x01(\fR\x05error\x126\n" +
-	"\bmetadata\x18\x04 \x03(\v2\x1a.postern.cluster.v1.HeaderR\bmetadata\")\n" +
-	"\rSettleRequest\x12\x18\n" +
-	"\asession\x18\x01 \x01(\tR\asession\"&\n" +
-	"\x0eSettleResponse\x12\x14\n" +
-	"\x05index\x18\x01 \x01(\x04R\x05index\"\x12\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\"\x12\n" +
 	"\x10ReadIndexRequest\")\n" +
 	"\x11ReadIndexResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\"\x9f\x01\n" +
@@ -3231,7 +2816,7 @@ const file_postern_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x05links\x18\x14 \x03(\v2\x1e.postern.cluster.v1.LinkReportR\x05links\"G\n" +
 	"\x11RecordCallRequest\x122\n" +
 	"\x04call\x18\x01 \x01(\v2\x1e.postern.state.v1.ObservedCallR\x04call\"\x14\n" +
-	"\x12RecordCallResponse2\x99\x0e\n" +
+	"\x12RecordCallResponse2\xf0\f\n" +
 	"\x04Peer\x12U\n" +
 	"\bProgress\x12#.postern.cluster.v1.ProgressRequest\x1a$.postern.cluster.v1.ProgressResponse\x12X\n" +
 	"\tReadIndex\x12$.postern.cluster.v1.ReadIndexRequest\x1a%.postern.cluster.v1.ReadIndexResponse\x12e\n" +
@@ -3242,9 +2827,7 @@ const file_postern_cluster_v1_cluster_proto_rawDesc = "" +
 	"\tIntroduce\x12$.postern.cluster.v1.IntroduceRequest\x1a%.postern.cluster.v1.IntroduceResponse\x12U\n" +
 	"\bIsMember\x12#.postern.cluster.v1.IsMemberRequest\x1a$.postern.cluster.v1.IsMemberResponse\x12R\n" +
 	"\aWitness\x12\".postern.cluster.v1.WitnessRequest\x1a#.postern.cluster.v1.WitnessResponse\x12I\n" +
-	"\x04Ping\x12\x1f.postern.cluster.v1.PingRequest\x1a .postern.cluster.v1.PingResponse\x12V\n" +
-	"\aForward\x12\".postern.cluster.v1.ForwardRequest\x1a#.postern.cluster.v1.ForwardResponse(\x010\x01\x12O\n" +
-	"\x06Settle\x12!.postern.cluster.v1.SettleRequest\x1a\".postern.cluster.v1.SettleResponse\x12^\n" +
+	"\x04Ping\x12\x1f.postern.cluster.v1.PingRequest\x1a .postern.cluster.v1.PingResponse\x12^\n" +
 	"\vRecordUsage\x12&.postern.cluster.v1.RecordUsageRequest\x1a'.postern.cluster.v1.RecordUsageResponse\x12[\n" +
 	"\n" +
 	"RecordCall\x12%.postern.cluster.v1.RecordCallRequest\x1a&.postern.cluster.v1.RecordCallResponse\x12`\n" +
@@ -3268,7 +2851,7 @@ func file_postern_cluster_v1_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_postern_cluster_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_postern_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
+var file_postern_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
 var file_postern_cluster_v1_cluster_proto_goTypes = []any{
 	(LogEntry_Kind)(0),             // 0: postern.cluster.v1.LogEntry.Kind
 	(*LogEntry)(nil),               // 1: postern.cluster.v1.LogEntry
@@ -3284,128 +2867,113 @@ var file_postern_cluster_v1_cluster_proto_goTypes = []any{
 	(*SaveContentResponse)(nil),    // 11: postern.cluster.v1.SaveContentResponse
 	(*ReadContentRequest)(nil),     // 12: postern.cluster.v1.ReadContentRequest
 	(*ReadContentResponse)(nil),    // 13: postern.cluster.v1.ReadContentResponse
-	(*ForwardRequest)(nil),         // 14: postern.cluster.v1.ForwardRequest
-	(*ForwardedCall)(nil),          // 15: postern.cluster.v1.ForwardedCall
-	(*Header)(nil),                 // 16: postern.cluster.v1.Header
-	(*ForwardResponse)(nil),        // 17: postern.cluster.v1.ForwardResponse
-	(*ForwardedAnswer)(nil),        // 18: postern.cluster.v1.ForwardedAnswer
-	(*SettleRequest)(nil),          // 19: postern.cluster.v1.SettleRequest
-	(*SettleResponse)(nil),         // 20: postern.cluster.v1.SettleResponse
-	(*ReadIndexRequest)(nil),       // 21: postern.cluster.v1.ReadIndexRequest
-	(*ReadIndexResponse)(nil),      // 22: postern.cluster.v1.ReadIndexResponse
-	(*ReportPlacesRequest)(nil),    // 23: postern.cluster.v1.ReportPlacesRequest
-	(*PlaceReport)(nil),            // 24: postern.cluster.v1.PlaceReport
-	(*ReportPlacesResponse)(nil),   // 25: postern.cluster.v1.ReportPlacesResponse
-	(*RecordUsageRequest)(nil),     // 26: postern.cluster.v1.RecordUsageRequest
-	(*EdgeUsage)(nil),              // 27: postern.cluster.v1.EdgeUsage
-	(*RecordUsageResponse)(nil),    // 28: postern.cluster.v1.RecordUsageResponse
-	(*AskRequest)(nil),             // 29: postern.cluster.v1.AskRequest
-	(*AskResponse)(nil),            // 30: postern.cluster.v1.AskResponse
-	(*Reply)(nil),                  // 31: postern.cluster.v1.Reply
-	(*JoinRequest)(nil),            // 32: postern.cluster.v1.JoinRequest
-	(*JoinResponse)(nil),           // 33: postern.cluster.v1.JoinResponse
-	(*SetSuffrageRequest)(nil),     // 34: postern.cluster.v1.SetSuffrageRequest
-	(*SetSuffrageResponse)(nil),    // 35: postern.cluster.v1.SetSuffrageResponse
-	(*IntroduceRequest)(nil),       // 36: postern.cluster.v1.IntroduceRequest
-	(*IntroduceResponse)(nil),      // 37: postern.cluster.v1.IntroduceResponse
-	(*ClusterIdentity)(nil),        // 38: postern.cluster.v1.ClusterIdentity
-	(*NodeDescription)(nil),        // 39: postern.cluster.v1.NodeDescription
-	(*Greeting)(nil),               // 40: postern.cluster.v1.Greeting
-	(*IdentityEntry)(nil),          // 41: postern.cluster.v1.IdentityEntry
-	(*IsMemberRequest)(nil),        // 42: postern.cluster.v1.IsMemberRequest
-	(*IsMemberResponse)(nil),       // 43: postern.cluster.v1.IsMemberResponse
-	(*WitnessRequest)(nil),         // 44: postern.cluster.v1.WitnessRequest
-	(*WitnessResponse)(nil),        // 45: postern.cluster.v1.WitnessResponse
-	(*LinkReport)(nil),             // 46: postern.cluster.v1.LinkReport
-	(*PingRequest)(nil),            // 47: postern.cluster.v1.PingRequest
-	(*PingResponse)(nil),           // 48: postern.cluster.v1.PingResponse
-	(*ProgressRequest)(nil),        // 49: postern.cluster.v1.ProgressRequest
-	(*ProgressResponse)(nil),       // 50: postern.cluster.v1.ProgressResponse
-	(*RecordCallRequest)(nil),      // 51: postern.cluster.v1.RecordCallRequest
-	(*RecordCallResponse)(nil),     // 52: postern.cluster.v1.RecordCallResponse
-	(*v1.RefusedProcess)(nil),      // 53: postern.sync.v1.RefusedProcess
-	(*v1.Rejection)(nil),           // 54: postern.sync.v1.Rejection
-	(*v1.Pending)(nil),             // 55: postern.sync.v1.Pending
-	(*v11.Usage)(nil),              // 56: postern.edge.v1.Usage
-	(v1.Domain)(0),                 // 57: postern.sync.v1.Domain
-	(*v1.Query)(nil),               // 58: postern.sync.v1.Query
-	(*v1.Answer)(nil),              // 59: postern.sync.v1.Answer
-	(*v1.Certificate)(nil),         // 60: postern.sync.v1.Certificate
-	(*v12.ObservedCall)(nil),       // 61: postern.state.v1.ObservedCall
+	(*ReadIndexRequest)(nil),       // 14: postern.cluster.v1.ReadIndexRequest
+	(*ReadIndexResponse)(nil),      // 15: postern.cluster.v1.ReadIndexResponse
+	(*ReportPlacesRequest)(nil),    // 16: postern.cluster.v1.ReportPlacesRequest
+	(*PlaceReport)(nil),            // 17: postern.cluster.v1.PlaceReport
+	(*ReportPlacesResponse)(nil),   // 18: postern.cluster.v1.ReportPlacesResponse
+	(*RecordUsageRequest)(nil),     // 19: postern.cluster.v1.RecordUsageRequest
+	(*EdgeUsage)(nil),              // 20: postern.cluster.v1.EdgeUsage
+	(*RecordUsageResponse)(nil),    // 21: postern.cluster.v1.RecordUsageResponse
+	(*AskRequest)(nil),             // 22: postern.cluster.v1.AskRequest
+	(*AskResponse)(nil),            // 23: postern.cluster.v1.AskResponse
+	(*Reply)(nil),                  // 24: postern.cluster.v1.Reply
+	(*JoinRequest)(nil),            // 25: postern.cluster.v1.JoinRequest
+	(*JoinResponse)(nil),           // 26: postern.cluster.v1.JoinResponse
+	(*SetSuffrageRequest)(nil),     // 27: postern.cluster.v1.SetSuffrageRequest
+	(*SetSuffrageResponse)(nil),    // 28: postern.cluster.v1.SetSuffrageResponse
+	(*IntroduceRequest)(nil),       // 29: postern.cluster.v1.IntroduceRequest
+	(*IntroduceResponse)(nil),      // 30: postern.cluster.v1.IntroduceResponse
+	(*ClusterIdentity)(nil),        // 31: postern.cluster.v1.ClusterIdentity
+	(*NodeDescription)(nil),        // 32: postern.cluster.v1.NodeDescription
+	(*Greeting)(nil),               // 33: postern.cluster.v1.Greeting
+	(*IdentityEntry)(nil),          // 34: postern.cluster.v1.IdentityEntry
+	(*IsMemberRequest)(nil),        // 35: postern.cluster.v1.IsMemberRequest
+	(*IsMemberResponse)(nil),       // 36: postern.cluster.v1.IsMemberResponse
+	(*WitnessRequest)(nil),         // 37: postern.cluster.v1.WitnessRequest
+	(*WitnessResponse)(nil),        // 38: postern.cluster.v1.WitnessResponse
+	(*LinkReport)(nil),             // 39: postern.cluster.v1.LinkReport
+	(*PingRequest)(nil),            // 40: postern.cluster.v1.PingRequest
+	(*PingResponse)(nil),           // 41: postern.cluster.v1.PingResponse
+	(*ProgressRequest)(nil),        // 42: postern.cluster.v1.ProgressRequest
+	(*ProgressResponse)(nil),       // 43: postern.cluster.v1.ProgressResponse
+	(*RecordCallRequest)(nil),      // 44: postern.cluster.v1.RecordCallRequest
+	(*RecordCallResponse)(nil),     // 45: postern.cluster.v1.RecordCallResponse
+	(*v1.RefusedProcess)(nil),      // 46: postern.sync.v1.RefusedProcess
+	(*v1.Rejection)(nil),           // 47: postern.sync.v1.Rejection
+	(*v1.Pending)(nil),             // 48: postern.sync.v1.Pending
+	(*v11.Usage)(nil),              // 49: postern.edge.v1.Usage
+	(v1.Domain)(0),                 // 50: postern.sync.v1.Domain
+	(*v1.Query)(nil),               // 51: postern.sync.v1.Query
+	(*v1.Answer)(nil),              // 52: postern.sync.v1.Answer
+	(*v1.Certificate)(nil),         // 53: postern.sync.v1.Certificate
+	(*v12.ObservedCall)(nil),       // 54: postern.state.v1.ObservedCall
 }
 var file_postern_cluster_v1_cluster_proto_depIdxs = []int32{
 	0,  // 0: postern.cluster.v1.LogEntry.kind:type_name -> postern.cluster.v1.LogEntry.Kind
 	1,  // 1: postern.cluster.v1.KeepLogEntriesRequest.entries:type_name -> postern.cluster.v1.LogEntry
 	1,  // 2: postern.cluster.v1.ReadLogEntriesResponse.entries:type_name -> postern.cluster.v1.LogEntry
-	15, // 3: postern.cluster.v1.ForwardRequest.calls:type_name -> postern.cluster.v1.ForwardedCall
-	16, // 4: postern.cluster.v1.ForwardedCall.metadata:type_name -> postern.cluster.v1.Header
-	18, // 5: postern.cluster.v1.ForwardResponse.answers:type_name -> postern.cluster.v1.ForwardedAnswer
-	16, // 6: postern.cluster.v1.ForwardedAnswer.metadata:type_name -> postern.cluster.v1.Header
-	24, // 7: postern.cluster.v1.ReportPlacesRequest.reports:type_name -> postern.cluster.v1.PlaceReport
-	53, // 8: postern.cluster.v1.ReportPlacesRequest.refused:type_name -> postern.sync.v1.RefusedProcess
-	54, // 9: postern.cluster.v1.PlaceReport.rejections:type_name -> postern.sync.v1.Rejection
-	55, // 10: postern.cluster.v1.PlaceReport.pending:type_name -> postern.sync.v1.Pending
-	27, // 11: postern.cluster.v1.RecordUsageRequest.reports:type_name -> postern.cluster.v1.EdgeUsage
-	56, // 12: postern.cluster.v1.EdgeUsage.usage:type_name -> postern.edge.v1.Usage
-	57, // 13: postern.cluster.v1.AskRequest.domain:type_name -> postern.sync.v1.Domain
-	58, // 14: postern.cluster.v1.AskRequest.query:type_name -> postern.sync.v1.Query
-	31, // 15: postern.cluster.v1.AskResponse.replies:type_name -> postern.cluster.v1.Reply
-	59, // 16: postern.cluster.v1.Reply.answer:type_name -> postern.sync.v1.Answer
-	39, // 17: postern.cluster.v1.IntroduceRequest.node:type_name -> postern.cluster.v1.NodeDescription
-	39, // 18: postern.cluster.v1.IntroduceResponse.node:type_name -> postern.cluster.v1.NodeDescription
-	38, // 19: postern.cluster.v1.NodeDescription.cluster:type_name -> postern.cluster.v1.ClusterIdentity
-	39, // 20: postern.cluster.v1.Greeting.node:type_name -> postern.cluster.v1.NodeDescription
-	38, // 21: postern.cluster.v1.IdentityEntry.cluster:type_name -> postern.cluster.v1.ClusterIdentity
-	46, // 22: postern.cluster.v1.PingRequest.report:type_name -> postern.cluster.v1.LinkReport
-	46, // 23: postern.cluster.v1.PingResponse.report:type_name -> postern.cluster.v1.LinkReport
-	60, // 24: postern.cluster.v1.ProgressResponse.certificates:type_name -> postern.sync.v1.Certificate
-	46, // 25: postern.cluster.v1.ProgressResponse.links:type_name -> postern.cluster.v1.LinkReport
-	61, // 26: postern.cluster.v1.RecordCallRequest.call:type_name -> postern.state.v1.ObservedCall
-	49, // 27: postern.cluster.v1.Peer.Progress:input_type -> postern.cluster.v1.ProgressRequest
-	21, // 28: postern.cluster.v1.Peer.ReadIndex:input_type -> postern.cluster.v1.ReadIndexRequest
-	23, // 29: postern.cluster.v1.Peer.ReportPlaces:input_type -> postern.cluster.v1.ReportPlacesRequest
-	29, // 30: postern.cluster.v1.Peer.Ask:input_type -> postern.cluster.v1.AskRequest
-	32, // 31: postern.cluster.v1.Peer.Join:input_type -> postern.cluster.v1.JoinRequest
-	34, // 32: postern.cluster.v1.Peer.SetSuffrage:input_type -> postern.cluster.v1.SetSuffrageRequest
-	36, // 33: postern.cluster.v1.Peer.Introduce:input_type -> postern.cluster.v1.IntroduceRequest
-	42, // 34: postern.cluster.v1.Peer.IsMember:input_type -> postern.cluster.v1.IsMemberRequest
-	44, // 35: postern.cluster.v1.Peer.Witness:input_type -> postern.cluster.v1.WitnessRequest
-	47, // 36: postern.cluster.v1.Peer.Ping:input_type -> postern.cluster.v1.PingRequest
-	14, // 37: postern.cluster.v1.Peer.Forward:input_type -> postern.cluster.v1.ForwardRequest
-	19, // 38: postern.cluster.v1.Peer.Settle:input_type -> postern.cluster.v1.SettleRequest
-	26, // 39: postern.cluster.v1.Peer.RecordUsage:input_type -> postern.cluster.v1.RecordUsageRequest
-	51, // 40: postern.cluster.v1.Peer.RecordCall:input_type -> postern.cluster.v1.RecordCallRequest
-	10, // 41: postern.cluster.v1.Peer.SaveContent:input_type -> postern.cluster.v1.SaveContentRequest
-	12, // 42: postern.cluster.v1.Peer.ReadContent:input_type -> postern.cluster.v1.ReadContentRequest
-	6,  // 43: postern.cluster.v1.Peer.HoldContent:input_type -> postern.cluster.v1.HoldContentRequest
-	8,  // 44: postern.cluster.v1.Peer.StateHash:input_type -> postern.cluster.v1.StateHashRequest
-	2,  // 45: postern.cluster.v1.Peer.KeepLogEntries:input_type -> postern.cluster.v1.KeepLogEntriesRequest
-	4,  // 46: postern.cluster.v1.Peer.ReadLogEntries:input_type -> postern.cluster.v1.ReadLogEntriesRequest
-	50, // 47: postern.cluster.v1.Peer.Progress:output_type -> postern.cluster.v1.ProgressResponse
-	22, // 48: postern.cluster.v1.Peer.ReadIndex:output_type -> postern.cluster.v1.ReadIndexResponse
-	25, // 49: postern.cluster.v1.Peer.ReportPlaces:output_type -> postern.cluster.v1.ReportPlacesResponse
-	30, // 50: postern.cluster.v1.Peer.Ask:output_type -> postern.cluster.v1.AskResponse
-	33, // 51: postern.cluster.v1.Peer.Join:output_type -> postern.cluster.v1.JoinResponse
-	35, // 52: postern.cluster.v1.Peer.SetSuffrage:output_type -> postern.cluster.v1.SetSuffrageResponse
-	37, // 53: postern.cluster.v1.Peer.Introduce:output_type -> postern.cluster.v1.IntroduceResponse
-	43, // 54: postern.cluster.v1.Peer.IsMember:output_type -> postern.cluster.v1.IsMemberResponse
-	45, // 55: postern.cluster.v1.Peer.Witness:output_type -> postern.cluster.v1.WitnessResponse
-	48, // 56: postern.cluster.v1.Peer.Ping:output_type -> postern.cluster.v1.PingResponse
-	17, // 57: postern.cluster.v1.Peer.Forward:output_type -> postern.cluster.v1.ForwardResponse
-	20, // 58: postern.cluster.v1.Peer.Settle:output_type -> postern.cluster.v1.SettleResponse
-	28, // 59: postern.cluster.v1.Peer.RecordUsage:output_type -> postern.cluster.v1.RecordUsageResponse
-	52, // 60: postern.cluster.v1.Peer.RecordCall:output_type -> postern.cluster.v1.RecordCallResponse
-	11, // 61: postern.cluster.v1.Peer.SaveContent:output_type -> postern.cluster.v1.SaveContentResponse
-	13, // 62: postern.cluster.v1.Peer.ReadContent:output_type -> postern.cluster.v1.ReadContentResponse
-	7,  // 63: postern.cluster.v1.Peer.HoldContent:output_type -> postern.cluster.v1.HoldContentResponse
-	9,  // 64: postern.cluster.v1.Peer.StateHash:output_type -> postern.cluster.v1.StateHashResponse
-	3,  // 65: postern.cluster.v1.Peer.KeepLogEntries:output_type -> postern.cluster.v1.KeepLogEntriesResponse
-	5,  // 66: postern.cluster.v1.Peer.ReadLogEntries:output_type -> postern.cluster.v1.ReadLogEntriesResponse
-	47, // [47:67] is the sub-list for method output_type
-	27, // [27:47] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	17, // 3: postern.cluster.v1.ReportPlacesRequest.reports:type_name -> postern.cluster.v1.PlaceReport
+	46, // 4: postern.cluster.v1.ReportPlacesRequest.refused:type_name -> postern.sync.v1.RefusedProcess
+	47, // 5: postern.cluster.v1.PlaceReport.rejections:type_name -> postern.sync.v1.Rejection
+	48, // 6: postern.cluster.v1.PlaceReport.pending:type_name -> postern.sync.v1.Pending
+	20, // 7: postern.cluster.v1.RecordUsageRequest.reports:type_name -> postern.cluster.v1.EdgeUsage
+	49, // 8: postern.cluster.v1.EdgeUsage.usage:type_name -> postern.edge.v1.Usage
+	50, // 9: postern.cluster.v1.AskRequest.domain:type_name -> postern.sync.v1.Domain
+	51, // 10: postern.cluster.v1.AskRequest.query:type_name -> postern.sync.v1.Query
+	24, // 11: postern.cluster.v1.AskResponse.replies:type_name -> postern.cluster.v1.Reply
+	52, // 12: postern.cluster.v1.Reply.answer:type_name -> postern.sync.v1.Answer
+	32, // 13: postern.cluster.v1.IntroduceRequest.node:type_name -> postern.cluster.v1.NodeDescription
+	32, // 14: postern.cluster.v1.IntroduceResponse.node:type_name -> postern.cluster.v1.NodeDescription
+	31, // 15: postern.cluster.v1.NodeDescription.cluster:type_name -> postern.cluster.v1.ClusterIdentity
+	32, // 16: postern.cluster.v1.Greeting.node:type_name -> postern.cluster.v1.NodeDescription
+	31, // 17: postern.cluster.v1.IdentityEntry.cluster:type_name -> postern.cluster.v1.ClusterIdentity
+	39, // 18: postern.cluster.v1.PingRequest.report:type_name -> postern.cluster.v1.LinkReport
+	39, // 19: postern.cluster.v1.PingResponse.report:type_name -> postern.cluster.v1.LinkReport
+	53, // 20: postern.cluster.v1.ProgressResponse.certificates:type_name -> postern.sync.v1.Certificate
+	39, // 21: postern.cluster.v1.ProgressResponse.links:type_name -> postern.cluster.v1.LinkReport
+	54, // 22: postern.cluster.v1.RecordCallRequest.call:type_name -> postern.state.v1.ObservedCall
+	42, // 23: postern.cluster.v1.Peer.Progress:input_type -> postern.cluster.v1.ProgressRequest
+	14, // 24: postern.cluster.v1.Peer.ReadIndex:input_type -> postern.cluster.v1.ReadIndexRequest
+	16, // 25: postern.cluster.v1.Peer.ReportPlaces:input_type -> postern.cluster.v1.ReportPlacesRequest
+	22, // 26: postern.cluster.v1.Peer.Ask:input_type -> postern.cluster.v1.AskRequest
+	25, // 27: postern.cluster.v1.Peer.Join:input_type -> postern.cluster.v1.JoinRequest
+	27, // 28: postern.cluster.v1.Peer.SetSuffrage:input_type -> postern.cluster.v1.SetSuffrageRequest
+	29, // 29: postern.cluster.v1.Peer.Introduce:input_type -> postern.cluster.v1.IntroduceRequest
+	35, // 30: postern.cluster.v1.Peer.IsMember:input_type -> postern.cluster.v1.IsMemberRequest
+	37, // 31: postern.cluster.v1.Peer.Witness:input_type -> postern.cluster.v1.WitnessRequest
+	40, // 32: postern.cluster.v1.Peer.Ping:input_type -> postern.cluster.v1.PingRequest
+	19, // 33: postern.cluster.v1.Peer.RecordUsage:input_type -> postern.cluster.v1.RecordUsageRequest
+	44, // 34: postern.cluster.v1.Peer.RecordCall:input_type -> postern.cluster.v1.RecordCallRequest
+	10, // 35: postern.cluster.v1.Peer.SaveContent:input_type -> postern.cluster.v1.SaveContentRequest
+	12, // 36: postern.cluster.v1.Peer.ReadContent:input_type -> postern.cluster.v1.ReadContentRequest
+	6,  // 37: postern.cluster.v1.Peer.HoldContent:input_type -> postern.cluster.v1.HoldContentRequest
+	8,  // 38: postern.cluster.v1.Peer.StateHash:input_type -> postern.cluster.v1.StateHashRequest
+	2,  // 39: postern.cluster.v1.Peer.KeepLogEntries:input_type -> postern.cluster.v1.KeepLogEntriesRequest
+	4,  // 40: postern.cluster.v1.Peer.ReadLogEntries:input_type -> postern.cluster.v1.ReadLogEntriesRequest
+	43, // 41: postern.cluster.v1.Peer.Progress:output_type -> postern.cluster.v1.ProgressResponse
+	15, // 42: postern.cluster.v1.Peer.ReadIndex:output_type -> postern.cluster.v1.ReadIndexResponse
+	18, // 43: postern.cluster.v1.Peer.ReportPlaces:output_type -> postern.cluster.v1.ReportPlacesResponse
+	23, // 44: postern.cluster.v1.Peer.Ask:output_type -> postern.cluster.v1.AskResponse
+	26, // 45: postern.cluster.v1.Peer.Join:output_type -> postern.cluster.v1.JoinResponse
+	28, // 46: postern.cluster.v1.Peer.SetSuffrage:output_type -> postern.cluster.v1.SetSuffrageResponse
+	30, // 47: postern.cluster.v1.Peer.Introduce:output_type -> postern.cluster.v1.IntroduceResponse
+	36, // 48: postern.cluster.v1.Peer.IsMember:output_type -> postern.cluster.v1.IsMemberResponse
+	38, // 49: postern.cluster.v1.Peer.Witness:output_type -> postern.cluster.v1.WitnessResponse
+	41, // 50: postern.cluster.v1.Peer.Ping:output_type -> postern.cluster.v1.PingResponse
+	21, // 51: postern.cluster.v1.Peer.RecordUsage:output_type -> postern.cluster.v1.RecordUsageResponse
+	45, // 52: postern.cluster.v1.Peer.RecordCall:output_type -> postern.cluster.v1.RecordCallResponse
+	11, // 53: postern.cluster.v1.Peer.SaveContent:output_type -> postern.cluster.v1.SaveContentResponse
+	13, // 54: postern.cluster.v1.Peer.ReadContent:output_type -> postern.cluster.v1.ReadContentResponse
+	7,  // 55: postern.cluster.v1.Peer.HoldContent:output_type -> postern.cluster.v1.HoldContentResponse
+	9,  // 56: postern.cluster.v1.Peer.StateHash:output_type -> postern.cluster.v1.StateHashResponse
+	3,  // 57: postern.cluster.v1.Peer.KeepLogEntries:output_type -> postern.cluster.v1.KeepLogEntriesResponse
+	5,  // 58: postern.cluster.v1.Peer.ReadLogEntries:output_type -> postern.cluster.v1.ReadLogEntriesResponse
+	41, // [41:59] is the sub-list for method output_type
+	23, // [23:41] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_postern_cluster_v1_cluster_proto_init() }
@@ -3419,7 +2987,7 @@ func file_postern_cluster_v1_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_cluster_v1_cluster_proto_rawDesc), len(file_postern_cluster_v1_cluster_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   52,
+			NumMessages:   45,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

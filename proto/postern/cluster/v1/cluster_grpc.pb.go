@@ -31,8 +31,6 @@ const (
 	Peer_IsMember_FullMethodName       = "/postern.cluster.v1.Peer/IsMember"
 	Peer_Witness_FullMethodName        = "/postern.cluster.v1.Peer/Witness"
 	Peer_Ping_FullMethodName           = "/postern.cluster.v1.Peer/Ping"
-	Peer_Forward_FullMethodName        = "/postern.cluster.v1.Peer/Forward"
-	Peer_Settle_FullMethodName         = "/postern.cluster.v1.Peer/Settle"
 	Peer_RecordUsage_FullMethodName    = "/postern.cluster.v1.Peer/RecordUsage"
 	Peer_RecordCall_FullMethodName     = "/postern.cluster.v1.Peer/RecordCall"
 	Peer_SaveContent_FullMethodName    = "/postern.cluster.v1.Peer/SaveContent"
@@ -76,12 +74,6 @@ type PeerClient interface {
 	Witness(ctx context.Context, in *WitnessRequest, opts ...grpc.CallOption) (*WitnessResponse, error)
 	// Ping tests that the caller can call this node, and exchanges what the two nodes know about their links.
 	Ping(ctx context.Context, in *PingRequest, opts ...grpc.CallOption) (*PingResponse, error)
-	// Forward carries the writes of a node's clients to the leader of one term, many in a
-	// message. Answers come in any order.
-	Forward(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ForwardRequest, ForwardResponse], error)
-	// Settle ends a Forward session, if it has not ended, and returns the index by which
-	// each of its writes is committed or never will be. Leader only.
-	Settle(ctx context.Context, in *SettleRequest, opts ...grpc.CallOption) (*SettleResponse, error)
 	// RecordUsage commits the usage reports of edges, and ignores reports that are already committed.
 	// Leader only.
 	RecordUsage(ctx context.Context, in *RecordUsageRequest, opts ...grpc.CallOption) (*RecordUsageResponse, error)
@@ -213,29 +205,6 @@ func (c *peerClient) Ping(ctx context.Context, in *PingRequest, opts ...grpc.Cal
 	return out, nil
 }
 
-func (c *peerClient) Forward(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ForwardRequest, ForwardResponse], error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &Peer_ServiceDesc.Streams[1], Peer_Forward_FullMethodName, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	x := &grpc.GenericClientStream[ForwardRequest, ForwardResponse]{ClientStream: stream}
-	return x, nil
-}
-
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type Peer_ForwardClient = grpc.BidiStreamingClient[ForwardRequest, ForwardResponse]
-
-func (c *peerClient) Settle(ctx context.Context, in *SettleRequest, opts ...grpc.CallOption) (*SettleResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(SettleResponse)
-	err := c.cc.Invoke(ctx, Peer_Settle_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 func (c *peerClient) RecordUsage(ctx context.Context, in *RecordUsageRequest, opts ...grpc.CallOption) (*RecordUsageResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(RecordUsageResponse)
@@ -258,7 +227,7 @@ func (c *peerClient) RecordCall(ctx context.Context, in *RecordCallRequest, opts
 
 func (c *peerClient) SaveContent(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[SaveContentRequest, SaveContentResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &Peer_ServiceDesc.Streams[2], Peer_SaveContent_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &Peer_ServiceDesc.Streams[1], Peer_SaveContent_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -271,7 +240,7 @@ type Peer_SaveContentClient = grpc.ClientStreamingClient[SaveContentRequest, Sav
 
 func (c *peerClient) ReadContent(ctx context.Context, in *ReadContentRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ReadContentResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &Peer_ServiceDesc.Streams[3], Peer_ReadContent_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &Peer_ServiceDesc.Streams[2], Peer_ReadContent_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -320,7 +289,7 @@ func (c *peerClient) KeepLogEntries(ctx context.Context, in *KeepLogEntriesReque
 
 func (c *peerClient) ReadLogEntries(ctx context.Context, in *ReadLogEntriesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ReadLogEntriesResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &Peer_ServiceDesc.Streams[4], Peer_ReadLogEntries_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &Peer_ServiceDesc.Streams[3], Peer_ReadLogEntries_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -370,12 +339,6 @@ type PeerServer interface {
 	Witness(context.Context, *WitnessRequest) (*WitnessResponse, error)
 	// Ping tests that the caller can call this node, and exchanges what the two nodes know about their links.
 	Ping(context.Context, *PingRequest) (*PingResponse, error)
-	// Forward carries the writes of a node's clients to the leader of one term, many in a
-	// message. Answers come in any order.
-	Forward(grpc.BidiStreamingServer[ForwardRequest, ForwardResponse]) error
-	// Settle ends a Forward session, if it has not ended, and returns the index by which
-	// each of its writes is committed or never will be. Leader only.
-	Settle(context.Context, *SettleRequest) (*SettleResponse, error)
 	// RecordUsage commits the usage reports of edges, and ignores reports that are already committed.
 	// Leader only.
 	RecordUsage(context.Context, *RecordUsageRequest) (*RecordUsageResponse, error)
@@ -433,12 +396,6 @@ func (UnimplementedPeerServer) Witness(context.Context, *WitnessRequest) (*Witne
 }
 func (UnimplementedPeerServer) Ping(context.Context, *PingRequest) (*PingResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Ping not implemented")
-}
-func (UnimplementedPeerServer) Forward(grpc.BidiStreamingServer[ForwardRequest, ForwardResponse]) error {
-	return status.Error(codes.Unimplemented, "method Forward not implemented")
-}
-func (UnimplementedPeerServer) Settle(context.Context, *SettleRequest) (*SettleResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method Settle not implemented")
 }
 func (UnimplementedPeerServer) RecordUsage(context.Context, *RecordUsageRequest) (*RecordUsageResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RecordUsage not implemented")
@@ -654,31 +611,6 @@ func _Peer_Ping_Handler(srv interface{}, ctx context.Context, dec func(interface
 	return interceptor(ctx, in, info, handler)
 }
 
-func _Peer_Forward_Handler(srv interface{}, stream grpc.ServerStream) error {
-	return srv.(PeerServer).Forward(&grpc.GenericServerStream[ForwardRequest, ForwardResponse]{ServerStream: stream})
-}
-
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type Peer_ForwardServer = grpc.BidiStreamingServer[ForwardRequest, ForwardResponse]
-
-func _Peer_Settle_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(SettleRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(PeerServer).Settle(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Peer_Settle_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(PeerServer).Settle(ctx, req.(*SettleRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 func _Peer_RecordUsage_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(RecordUsageRequest)
 	if err := dec(in); err != nil {
@@ -842,10 +774,6 @@ var Peer_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _Peer_Ping_Handler,
 		},
 		{
-			MethodName: "Settle",
-			Handler:    _Peer_Settle_Handler,
-		},
-		{
 			MethodName: "RecordUsage",
 			Handler:    _Peer_RecordUsage_Handler,
 		},
@@ -870,12 +798,6 @@ var Peer_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "ReportPlaces",
 			Handler:       _Peer_ReportPlaces_Handler,
-			ServerStreams: true,
-			ClientStreams: true,
-		},
-		{
-			StreamName:    "Forward",
-			Handler:       _Peer_Forward_Handler,
 			ServerStreams: true,
 			ClientStreams: true,
 		},
