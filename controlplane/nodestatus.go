@@ -153,13 +153,14 @@ func (p peerServer) Progress(ctx context.Context, _ *clusterv1.ProgressRequest) 
 	missing := p.Missing(ctx)
 	problem, cause := describeProblem(writeProblem(p.node))
 	return &clusterv1.ProgressResponse{
-		Applied:            p.node.StaleView().Index(),
-		Problem:            problem,
-		ProblemCause:       cause,
-		SealingKeys:        p.sealingKeys,
-		Certificates:       p.certificates(),
-		MissingContent:     uint32(missing),
-		Divergence:         p.node.DescribeDivergence(),
+		Applied:        p.node.StaleView().Index(),
+		Problem:        problem,
+		ProblemCause:   cause,
+		SealingKeys:    p.sealingKeys,
+		Certificates:   p.certificates(),
+		MissingContent: uint32(missing),
+		Divergence:     p.node.DescribeDivergence(),
+		// For 1.8.0: its leader encrypts records only if every node sets this field.
 		OpensSealedRecords: true,
 		RaftId:             p.node.RaftID(),
 		Links:              slices.Collect(maps.Values(p.node.Links())),

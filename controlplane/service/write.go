@@ -124,9 +124,6 @@ type attempt struct {
 	// conflicted is true if a conflicting write committed first, so the operation must run again on the newer
 	// state.
 	conflicted bool
-	// responseKeys lists the keys of the records in which a response to this call may be stored for the client's
-	// retries (see responseKeys).
-	responseKeys []state.Key
 }
 
 func (a *attempt) hasTxn() bool { return a.refusal == nil && a.Txn != nil }
@@ -209,7 +206,7 @@ func (w *write) decideAndPropose(ctx context.Context, v *state.View) (*attempt, 
 		}
 	}
 	a.Txn.Audit = newAuditEvent(ctx, w.cfg, w.caller, a.view, a.Txn)
-	kept, err := storeResponse(w.cfg, a.responseKeys, w.callID, a.Decision)
+	kept, err := storeResponse(w.cfg, w.callID, a.Decision)
 	if err != nil {
 		return nil, err
 	}
@@ -233,8 +230,7 @@ func (w *write) computeAttempt(ctx context.Context, v *state.View) *attempt {
 		a.refusal = err
 		return a
 	}
-	a.responseKeys = responseKeys(w.cfg, v, w.callID)
-	if first := findStoredResponse(v, a.responseKeys); first != nil {
+	if first := v.Get(responseKey(w.callID)); w.callID != "" && first != nil {
 		a.index = first.GetModifyIndex()
 		a.Decision, a.refusal = decodeStoredResponse(w.cfg, w.callID, first.GetToken())
 		return a

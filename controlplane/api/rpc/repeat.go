@@ -84,6 +84,7 @@ func unknownOutcomeAfter(err error) error {
 
 // headerOnce is the response header by which a leader announces that it deduplicates writes by invocation
 // ID. Leaders of older versions omit it, and would apply a repeated write twice.
+// For 1.8.0: its followers repeat a write only after this header.
 const headerOnce = "x-postern-once"
 
 // appliesOnce reports whether the method is a write that the leader deduplicates, so that retrying it is

@@ -73,20 +73,17 @@ func TestForwardedWriteIsRepeated(t *testing.T) {
 }
 
 func TestFirstForwardedWriteIsRepeated(t *testing.T) {
-	for allDeduplicate, want := range map[bool]codes.Code{true: codes.OK, false: codes.Unavailable} {
-		leader := New(Config{Leadership: fixedLeader(true), Logger: slog.New(slog.DiscardHandler)})
-		ec2v1.RegisterEC2Server(leader, &created{})
-		conn := &breaking{ClientConnInterface: leader.Conn(), earlier: true}
-		follower := New(Config{
-			Leadership:     fixedLeader(false),
-			Logger:         slog.New(slog.DiscardHandler),
-			Peer:           func(string) (grpc.ClientConnInterface, error) { return conn, nil },
-			AllDeduplicate: func() bool { return allDeduplicate },
-		})
-		ec2v1.RegisterEC2Server(follower, &created{})
-		if _, err := ec2v1.NewEC2Client(follower.Conn()).CreateVpc(t.Context(), &ec2v1.CreateVpcRequest{}); status.Code(err) != want {
-			t.Errorf("with AllDeduplicate %v: got %v, want %v", allDeduplicate, err, want)
-		}
+	leader := New(Config{Leadership: fixedLeader(true), Logger: slog.New(slog.DiscardHandler)})
+	ec2v1.RegisterEC2Server(leader, &created{})
+	conn := &breaking{ClientConnInterface: leader.Conn(), earlier: true}
+	follower := New(Config{
+		Leadership: fixedLeader(false),
+		Logger:     slog.New(slog.DiscardHandler),
+		Peer:       func(string) (grpc.ClientConnInterface, error) { return conn, nil },
+	})
+	ec2v1.RegisterEC2Server(follower, &created{})
+	if _, err := ec2v1.NewEC2Client(follower.Conn()).CreateVpc(t.Context(), &ec2v1.CreateVpcRequest{}); err != nil {
+		t.Error(err)
 	}
 }
 
