@@ -15,7 +15,7 @@ func TestRefusalEndsWithItsStream(t *testing.T) {
 		want     int
 	}{{"", 0}, {"vpc/vpc-8", 1}} {
 		places := newClientRegistry(sched.Or(nil))
-		hello := &syncv1.Hello{Carrier: "e1", Places: []*syncv1.PlaceInfo{{Id: "e1", Instance: "i"}}}
+		hello := &syncv1.Hello{Rewinds: true, Carrier: "e1", Places: []*syncv1.PlaceInfo{{Id: "e1", Instance: "i"}}}
 		rejections := func() int {
 			reports, _ := places.collectReports(true)
 			return len(reports[0].GetRejections())

@@ -36,7 +36,7 @@ func TestDNSServerReconnectsWithoutAWrite(t *testing.T) {
 		"another address":     {func(h *syncv1.Hello) { h.Places[0].Address = "10.0.0.2:53" }, errCutOff},
 		"a name server less":  {func(h *syncv1.Hello) { h.Places = h.Places[:1] }, errCutOff},
 	} {
-		hello := &syncv1.Hello{Carrier: "dns1", Index: 1, Places: []*syncv1.PlaceInfo{
+		hello := &syncv1.Hello{Rewinds: true, Carrier: "dns1", Index: 1, Places: []*syncv1.PlaceInfo{
 			{Id: "ns1", Kind: "authority", Instance: "first"},
 			{Id: "ns2", Kind: "authority", Instance: "first"},
 		}}

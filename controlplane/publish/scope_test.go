@@ -70,7 +70,7 @@ func TestLargeSnapshotComesInParts(t *testing.T) {
 	for i := range 40 {
 		l.commit(deployed(fmt.Sprintf("aaaaaaaa%02d", i), "d1", policy))
 	}
-	stream := open(t, l.nodes[0], &syncv1.Hello{Domain: syncv1.Domain_DOMAIN_EDGE, Carrier: "edge-0",
+	stream := open(t, l.nodes[0], &syncv1.Hello{Rewinds: true, Domain: syncv1.Domain_DOMAIN_EDGE, Carrier: "edge-0",
 		Places: []*syncv1.PlaceInfo{{Id: "edge-0", Kind: "edge", Instance: "i"}}})
 	parts := 1
 	for ; next(t, stream).GetSnapshot().GetMore(); parts++ {
@@ -128,7 +128,7 @@ func TestNodesOfferTheSameSet(t *testing.T) {
 	l.release(l.nodes[1]) // in one step
 	hashes := func(n *node) ([]byte, []string) {
 		poll.Until(t, n.id+" is up to date", func() bool { return n.store.View().Index() == l.nodes[0].store.View().Index() })
-		s := next(t, open(t, n, &syncv1.Hello{Domain: syncv1.Domain_DOMAIN_DNS, Carrier: "dns-" + n.id})).GetSnapshot()
+		s := next(t, open(t, n, &syncv1.Hello{Rewinds: true, Domain: syncv1.Domain_DOMAIN_DNS, Carrier: "dns-" + n.id})).GetSnapshot()
 		names := map[string]bool{}
 		for _, r := range s.GetResources() {
 			names[r.GetName()] = true
@@ -146,7 +146,7 @@ func TestNodesOfferTheSameSet(t *testing.T) {
 func TestOneMessageForAChange(t *testing.T) {
 	l := newLab(t, 1)
 	l.commit(deployed("aaaaaaaaaa", "d0", allow))
-	stream := open(t, l.nodes[0], &syncv1.Hello{Domain: syncv1.Domain_DOMAIN_EDGE, Carrier: "edge-1", SentAt: 1,
+	stream := open(t, l.nodes[0], &syncv1.Hello{Rewinds: true, Domain: syncv1.Domain_DOMAIN_EDGE, Carrier: "edge-1", SentAt: 1,
 		Places: []*syncv1.PlaceInfo{{Id: "edge-1", Kind: "edge", Instance: "i"}}})
 	send := func(a *syncv1.Ack) {
 		if err := stream.Send(&syncv1.SubscribeRequest{Message: &syncv1.SubscribeRequest_Ack{Ack: a}}); err != nil {
@@ -186,7 +186,7 @@ func TestEdgesGetOnlyKindsThatTheyKnow(t *testing.T) {
 	}
 	l.commit(append(plan("p1"), deployed("aaaaaaaaaa", "d1", allow)...))
 	early := l.joined("edge-1", nil)
-	hello := &syncv1.Hello{Domain: syncv1.Domain_DOMAIN_EDGE, Carrier: "edge-2", Kinds: []string{"usageplan", "unheard-of"},
+	hello := &syncv1.Hello{Rewinds: true, Domain: syncv1.Domain_DOMAIN_EDGE, Carrier: "edge-2", Kinds: []string{"usageplan", "unheard-of"},
 		Places: []*syncv1.PlaceInfo{{Id: "edge-2", Kind: "edge", Instance: "i"}}}
 	stream := open(t, l.nodes[0], hello)
 	snapshotWith := func(name string) {

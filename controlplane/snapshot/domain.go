@@ -53,8 +53,7 @@ func (b *Builder) updateDomainResource(v *state.View, k state.Key, r *statev1.Re
 	b.SetResource(kindDomain+"/"+id, "", m)
 }
 
-// updateRoutingRulesResource publishes the rules that a domain name uses. Their kind is deliberately not among LaterKinds:
-// an edge of an earlier release rejects the resource, and so reports that it would route requests wrongly.
+// updateRoutingRulesResource publishes the rules that a domain name uses.
 func (b *Builder) updateRoutingRulesResource(v *state.View, id string, domain *statev1.Record) {
 	name := "routingrules/" + id
 	if rules := routing.StoredRules(v, domain); len(rules) > 0 && routing.Mode(domain).UsesRules() {

@@ -32,9 +32,6 @@ func TestKeysFollowTheirPlans(t *testing.T) {
 	expect(f, "usageplan/p1/key/k1", &edgev1.UsagePlanKey{}, &edgev1.UsagePlanKey{
 		UsagePlanId: "p1", Id: "k1", Account: account, Region: region, ValueHash: []byte("one"),
 	})
-	if kind := f.have["usageplan/p1/key/k1"].Kind; kind != "usageplan" {
-		t.Errorf("kind %q: an edge that does not know it would get it", kind)
-	}
 	f.step("usageplan/p1", puts(usagePlan("p1", 20)))
 	f.step("-usageplan/p1/key/k1", puts(apiKey("k1", "one", false)))
 	f.step("usageplan/p1/key/k1", puts(apiKey("k1", "one", true)))

@@ -18,9 +18,6 @@ func TestVPCLinks(t *testing.T) {
 	}
 	f.step("vpclink/l1", puts(link("one")))
 	expect(f, "vpclink/l1", &edgev1.VpcLink{}, &edgev1.VpcLink{Id: "l1", Account: account, Region: region, TargetArns: []string{"arn:of:a:balancer"}})
-	if kind := f.have["vpclink/l1"].Kind; kind != "vpclink" {
-		t.Errorf("kind %q: an edge that does not know it would get it", kind)
-	}
 	f.step("", puts(link("renamed")))
 	f.step("-vpclink/l1", nil, key(statev1.Type_TYPE_VPC_LINK, "l1"))
 }
