@@ -90,6 +90,7 @@ func (e *Edge) Probe(m *edgev1.Probe) (*edgev1.ProbeResult, error) {
 		return nil, err
 	}
 	result := probeTLSHandshake(q.snapshot.Table, m)
+	// For 1.8.0: its nodes parse the details of steps unless this field is set.
 	result.StatesReasons = true
 	if e.probeEndpointInterface(q, result); result.GetNotServed() || result.GetNoConnection() != "" {
 		result.Decision = &edgev1.Decision{Edge: e.cfg.ID, Version: q.snapshot.Index()}
@@ -167,7 +168,7 @@ func (e *Edge) dryRun(q *request, r *http.Request, result *edgev1.ProbeResult) v
 			reported.Outcome = edgev1.StepOutcome_STEP_OUTCOME_STOPS
 			reported.Detail = ""
 			result.Steps = append(result.Steps, reported)
-			result.RefusedAt = legacyProbeStep(i)
+			result.RefusedAt = probeStepOf(i)
 			return v
 		case q.probe.partial != "":
 			// Nodes of earlier releases read only the outcome.
@@ -185,8 +186,8 @@ func (e *Edge) dryRun(q *request, r *http.Request, result *edgev1.ProbeResult) v
 	return allowed
 }
 
-// legacyProbeStep returns the name by which nodes of earlier releases know a step.
-func legacyProbeStep(i int) edgev1.ProbeStep {
+// probeStepOf returns the value that stands for a step in a probe's result.
+func probeStepOf(i int) edgev1.ProbeStep {
 	switch {
 	case i <= stepRegionOutage:
 		return edgev1.ProbeStep_PROBE_STEP_API
