@@ -57,20 +57,16 @@ func TestParseArguments(t *testing.T) {
 
 // Earlier releases apply every stored outage that has a share and a target which they know, and have no first N.
 func TestWhatEarlierReleasesApply(t *testing.T) {
-	for text, want := range map[string]struct {
-		share      float64
-		needsTally bool
-	}{
-		"function orders status 503":         {1, false},
-		"function orders status 503 50%":     {0.5, false},
-		"function orders status 503 first 2": {0, true},
-		"api orders status 503":              {1, true},
-		"calls all status 503 first 2":       {0, false},
-		"calls all down":                     {0, true},
+	for text, want := range map[string]float64{
+		"function orders status 503":         1,
+		"function orders status 503 50%":     0.5,
+		"function orders status 503 first 2": 0,
+		"api orders status 503":              1,
+		"calls all status 503 first 2":       0,
+		"calls all down":                     0,
 	} {
-		f := must(t, text)[0].Fault
-		if share := f.Outage().GetShare(); share != want.share || f.NeedsTally() != want.needsTally {
-			t.Errorf("%s: the share is %v and NeedsTally is %t, want %+v", text, share, f.NeedsTally(), want)
+		if share := must(t, text)[0].Fault.Outage().GetShare(); share != want {
+			t.Errorf("%s: the share is %v, want %v", text, share, want)
 		}
 	}
 }

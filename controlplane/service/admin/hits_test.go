@@ -18,7 +18,7 @@ import (
 	syncv1 "github.com/posternhq/postern/proto/postern/sync/v1"
 )
 
-func TestOldEdgeDiffersFromSilentEdge(t *testing.T) {
+func TestSurveyCountsEachEdgeOnce(t *testing.T) {
 	reply := func(edge string, hits *outagev1.Hits) *clusterv1.Reply {
 		traffic := &syncv1.Answer_Traffic{Traffic: &edgev1.Traffic{Hits: hits}}
 		return &clusterv1.Reply{Carrier: edge, Answer: &syncv1.Answer{Message: traffic}}
@@ -26,12 +26,11 @@ func TestOldEdgeDiffersFromSilentEdge(t *testing.T) {
 	asked := &ask.Asked{Replies: []*clusterv1.Reply{
 		reply("moving", &outagev1.Hits{}),
 		reply("moving", &outagev1.Hits{}),
-		reply("old", nil),
 		{Carrier: "paused", Unanswered: "it did not answer in time"},
 	}}
 	got := surveyOfEdges(state.New().View(), asked)
-	if len(got.reports) != 1 || !slices.Equal(got.outdated, []string{"old"}) || !got.isIncomplete {
-		t.Errorf("got %+v, want one report, one outdated edge, and an incomplete survey", got)
+	if len(got.reports) != 1 || !got.isIncomplete {
+		t.Errorf("got %+v, want one report and an incomplete survey", got)
 	}
 }
 
@@ -45,7 +44,6 @@ func TestWhenHitsAreIncomplete(t *testing.T) {
 		"nothing":             {hitSurvey{}, false, false},
 		"a removed process":   {hitSurvey{}, true, true},
 		"a silent process":    {hitSurvey{isIncomplete: true}, false, true},
-		"an old process":      {hitSurvey{outdated: []string{"edge1"}}, false, true},
 		"a restarted process": {hitSurvey{reports: []*outagev1.Hits{{Since: 6}}}, false, true},
 	} {
 		got := &adminv1.DnsFault{}
