@@ -54,7 +54,7 @@ func (r *callRecord) readEarlier(ctx context.Context, admin adminv1.AdminClient)
 	const always = 10 * 365 * 24 * time.Hour
 	response, err := admin.ListFlows(ctx, &adminv1.ListFlowsRequest{WithinMs: always.Milliseconds()})
 	switch status.Code(err) {
-	case codes.OK, codes.Unimplemented, codes.PermissionDenied:
+	case codes.OK, codes.PermissionDenied:
 		// Each update reports a cluster that does not list flows.
 	case codes.Unavailable:
 		r.incomplete = "the cluster was unavailable when the client started"

@@ -114,7 +114,7 @@ func (r *callRecord) update(ctx context.Context, admin adminv1.AdminClient) erro
 	case codes.Unavailable:
 		// The next update covers this time too.
 		return nil
-	case codes.Unimplemented, codes.PermissionDenied:
+	case codes.PermissionDenied:
 		r.incomplete = "the cluster does not list them: " + strings.TrimSuffix(status.Convert(err).Message(), ".")
 		return nil
 	default:

@@ -49,7 +49,6 @@ var otherDoubts = []manualEntry{
 	{"other-address", "api bench", "The API's name resolves to another endpoint than the one that got the load."},
 	{"redirects", "api bench", "Some responses were redirects, which may lead to a login page or an error page."},
 
-	{"access-unknown", "api rollout", "The node's release cannot compare the access rules of two deployments."},
 	{"other-authorizer", "api rollout", "The new deployment gives an authorizer another function or other identity sources."},
 	{"weaker-authorization", "api rollout", "A method loses or changes its authorization, loses its API key, or accepts more tokens."},
 	{"wider-policy", "api rollout", "The new resource policy allows more requests."},

@@ -199,7 +199,7 @@ func (r *Reporter) awaitWork(ctx context.Context) bool {
 }
 
 func retryDelay(err error) time.Duration {
-	if code := status.Code(err); code == codes.Unimplemented || code == codes.PermissionDenied {
+	if status.Code(err) == codes.PermissionDenied {
 		return unsupportedInterval
 	}
 	return retryInterval
