@@ -178,9 +178,6 @@ func TestEnvironment(t *testing.T) {
 	if err != nil || len(c.Wait.For) != 2 || c.Wait.Index != 0 || c.Wait.API[0] != "http://127.0.0.1:1" {
 		t.Errorf("parsed wait = %+v, %v; want two targets, no index and the API http://127.0.0.1:1", c.Wait, err)
 	}
-	if c, err = parse(t, "admin", "fault", "set", "dns-lost"); err != nil || c.Admin.Fault.Set.For != 0 || c.Admin.Fault.Set.Name != "" {
-		t.Errorf("parsed fault set = %+v, %v; want no duration and no name", c.Admin.Fault.Set, err)
-	}
 	if c, err = parse(t, "dev"); err != nil || c.Dev.DNSSpeed == nil || *c.Dev.DNSSpeed != 60 {
 		t.Errorf("parsed dev = %+v, %v; want a DNS speed of 60", c.Dev, err)
 	}

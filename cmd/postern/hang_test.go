@@ -54,7 +54,6 @@ var hangArguments = map[string][]string{
 	"chaos pairs":            {"--for 10s --out TMP/pairs"},
 	"chaos sweep":            {"https://a.example --from vpc-1"},
 	"admin snapshot save":    {"TMP/backup", "-"},
-	"admin fault set":        {"dns-down"},
 }
 
 var hangFiles = map[string]string{

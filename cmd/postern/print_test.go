@@ -168,7 +168,6 @@ func TestHostileText(t *testing.T) {
 		{"status"}, {"wait", "--latest"}, {"dns", "explain", "x.example"}, {"dns", "trace"}, {"dns", "clock"}, {"dns", "advance", "5m"},
 		{"admin", "peers", "list"}, {"admin", "peers", "add", hostile, "x:1"}, {"admin", "peers", "remove", hostile},
 		{"admin", "places", "list"}, {"admin", "places", "remove", hostile}, {"admin", "transfer-leader"},
-		{"admin", "fault", "set", "dns-lost"}, {"admin", "fault", "list"}, {"admin", "fault", "clear", "--all"},
 		{"admin", "audit"}, {"admin", "account", "list"}, {"admin", "account", "create", "x"},
 		{"policy", "explain", "--decision", "0123456789"}, {"policy", "explain"}, {"policy", "diff", "--live", "a/b", allow},
 	}

@@ -23,8 +23,8 @@ func TestAuditSurvivesCrashes(t *testing.T) {
 		}
 		return r.Stdout
 	}
-	if r, err := c.Command(within(t, patience), "admin", "fault", "set", "dns-down", "--place", "ns2"); err != nil || r.Exit != 0 {
-		t.Fatalf("admin fault set = %+v, %v; want exit 0", r, err)
+	if r, err := c.Command(within(t, patience), "fault", "add", "dns ns2 down", "--for", "1h"); err != nil || r.Exit != 0 {
+		t.Fatalf("fault add = %+v, %v; want exit 0", r, err)
 	}
 	before := audit()
 	operations := map[string]string{} // principal by operation

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/posternhq/postern/internal/supervision"
+	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	"github.com/posternhq/postern/test/clusters"
 	"github.com/posternhq/postern/test/tenant"
 )
@@ -148,12 +149,17 @@ func TestFaults(t *testing.T) {
 
 	t.Run("name servers", func(t *testing.T) {
 		c.fault(t, strings.Fields("dns ns2 down")...)
-		if out, err := clusters.Run(t.Context(), binary, "admin", "fault", "list", "--api", "http://"+c.addresses.API); err != nil || !strings.Contains(out.Stdout, "dns-down@ns2") {
-			t.Errorf("recorded: %s, %v", out.Stdout, err)
+		recorded := func() []*adminv1.DnsFault {
+			list, err := adminv1.NewAdminClient(dialAPI(t, c.addresses.API)).ListDnsFaults(t.Context(), &adminv1.ListDnsFaultsRequest{})
+			mustAll(t, err)
+			return list.GetFaults()
+		}
+		if faults := recorded(); len(faults) != 1 || faults[0].GetId() != "dns-down@ns2" {
+			t.Errorf("recorded: %v", faults)
 		}
 		c.heals(t)
-		if out, err := clusters.Run(t.Context(), binary, "admin", "fault", "list", "--api", "http://"+c.addresses.API); err != nil || out.Stdout != "no faults\n" {
-			t.Errorf("recorded after clear: %s, %v", out.Stdout, err)
+		if faults := recorded(); len(faults) > 0 {
+			t.Errorf("recorded after clear: %v", faults)
 		}
 	})
 

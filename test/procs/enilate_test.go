@@ -27,12 +27,12 @@ func TestENILate(t *testing.T) {
 		}
 	}
 	did("dns", "clock", "--speed", "0")
-	did("admin", "fault", "set", "eni-late", "--lag", "1h")
+	did("fault", "add", "endpoints all late 1h", "--for", "24h")
 	api, err := tenant.New(ctx, c)
 	if err != nil {
 		t.Fatal(err)
 	}
-	did("admin", "fault", "clear", "--all") // endpoints created under the fault stay late
+	did("fault", "clear") // endpoints created under the fault stay late
 	did("wait", "--latest", "--for", "dns", "--timeout", "30s")
 	r, err := c.Command(ctx, "wait", "--latest", "--timeout", "1s")
 	if err != nil || r.Exit != 1 || !strings.Contains(r.Stdout, "interfaces, and the DNS clock is frozen") {

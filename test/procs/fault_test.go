@@ -56,9 +56,9 @@ func TestFaultsSurviveCrashes(t *testing.T) {
 	expect := func(when, list string, failing ...string) {
 		t.Helper()
 		eventually(t, "fault in the status "+when, func() error {
-			r, err := c.Command(within(t, patience), "admin", "fault", "list", "-o", "json")
+			r, err := c.Command(within(t, patience), "fault", "list", "-o", "json")
 			if err == nil && (r.Exit != 0 || !strings.Contains(r.Stdout, list)) {
-				err = fmt.Errorf("admin fault list = %+v, want exit 0 and %q", r, list)
+				err = fmt.Errorf("fault list = %+v, want exit 0 and %q", r, list)
 			}
 			return err
 		})
@@ -74,7 +74,7 @@ func TestFaultsSurviveCrashes(t *testing.T) {
 		}
 	}
 	expect("at first", none)
-	did("admin", "fault", "set", "dns-servfail", "--place", "ns2")
+	did("fault", "add", "dns ns2 servfail", "--for", "1h")
 	expect("once set", set, "ns2")
 
 	leader, err := c.Leader(within(t, patience))
@@ -94,6 +94,6 @@ func TestFaultsSurviveCrashes(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect("after a crash of all", set, "ns2")
-	did("admin", "fault", "clear", "dns-servfail@ns2")
+	did("fault", "clear", "dns-servfail@ns2")
 	expect("once cleared", none)
 }

@@ -14,10 +14,8 @@ import (
 	"github.com/posternhq/postern/internal/file/textfile"
 )
 
-// libraryDirs lists the directory prefixes that may precede the name of a built-in experiment. A path such
-// as test/chaos/experiments/NAME thus works even where that symbolic link is missing, as on Windows and in
-// module downloads.
-var libraryDirs = []string{".", "chaos/experiments", "test/chaos/experiments"}
+// libraryDirs lists the directory prefixes that may precede the name of a built-in experiment.
+var libraryDirs = []string{".", "chaos/experiments"}
 
 // load returns the text of the experiment that an argument names. A file takes precedence over
 // an experiment of the library with the same name.
