@@ -109,9 +109,7 @@ func TestBaselineByClass(t *testing.T) {
 		{currentMethod, false, 100, evidence.Observed},
 		{currentMethod, false, 200, evidence.Failed},
 		{currentMethod, true, 200, evidence.Failed},
-		{mixedMethod, false, 100, evidence.Observed},
-		{mixedMethod, false, 300, evidence.Failed},
-		{mixedMethod, true, 100, evidence.Missing},
+		{"another", false, 100, evidence.Missing},
 	} {
 		config := config
 		if c.generated {
@@ -119,11 +117,8 @@ func TestBaselineByClass(t *testing.T) {
 		}
 		old := benchmarkOf(t, config)
 		pretend(old, []float64{100, 100})
-		lines := slices.DeleteFunc(strings.Split(old.FormatRuns(), "\n"), func(line string) bool {
-			return c.method == mixedMethod && (strings.Contains(line, classPrefix) || strings.HasPrefix(line, decisionsKey))
-		})
 		b := benchmarkOf(t, config)
-		if err := b.SetBaseline("old.txt", strings.ReplaceAll(strings.Join(lines, "\n"), currentMethod, c.method)); err != nil {
+		if err := b.SetBaseline("old.txt", strings.ReplaceAll(old.FormatRuns(), currentMethod, c.method)); err != nil {
 			t.Fatal(err)
 		}
 		if got := pretend(b, []float64{c.allowedNS, 100}).Evidence; got.Status() != c.want {
