@@ -259,7 +259,7 @@ func helmUpgrade(t *testing.T, flags ...string) {
 // servers that keep serving without a control plane.
 func reconfigure(t *testing.T) {
 	helmUpgrade(t, "--set", "image.tag=latest", "--set", "endpoints={"+otherAddress+","+mainAddress+"}",
-		"--set", "withoutControlPlane=serve,networkPolicy.enabled=true,node.admissionPolicy=always,commonLabels.team=a")
+		"--set", "withoutControlPlane=serve,networkPolicy.enabled=true,commonLabels.team=a")
 	settle(t, 2)
 	checkImages(t, "postern:latest")
 }

@@ -14,7 +14,7 @@ func refused(t *testing.T, message string, command ...string) {
 }
 
 func growToFive(t *testing.T) {
-	helmUpgrade(t, "--set", "node.replicas=5,node.admissionPolicy=auto")
+	helmUpgrade(t, "--set", "node.replicas=5")
 	settleNodes(t, 5, 2)
 }
 
@@ -25,9 +25,6 @@ func guardVoters(t *testing.T) {
 	refused(t, cause, "helm", "rollback", "postern", "1", "-n", "postern", "--force-conflicts")
 	// The refusal leaves the release pending. Revision 4 is the one with five nodes.
 	run(t, "helm", "rollback", "postern", "4", "-n", "postern", "--force-conflicts")
-	// A revision of a chart without the check makes this change.
-	refused(t, "has not checked that every voter keeps its pod", "kubectl", "-n", "postern", "patch", "statefulset/postern-node",
-		"-p", `{"metadata": {"annotations": null}, "spec": {"replicas": 3}}`)
 	if got := pods(t, "node", ".metadata.name"); len(got) != 5 {
 		t.Fatalf("the pods after the refusals are %v, want all five", got)
 	}

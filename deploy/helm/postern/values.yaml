@@ -68,10 +68,6 @@ metrics:
 node:
   # 3 or 5. To go from 5 to 3, first remove the last two nodes with `postern admin peers remove`.
   replicas: 3
-  # A ValidatingAdmissionPolicy refuses a rollback to a revision that has fewer nodes and does not check the voters.
-  # Creating the policy needs cluster-wide permissions. With auto, the chart creates it when you go from 3 to 5 nodes.
-  # The other values are always and never.
-  admissionPolicy: auto
   storage: 10Gi
   # The default is the default storage class.
   storageClass: ""

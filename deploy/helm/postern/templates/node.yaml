@@ -6,7 +6,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $.Release.Name }}-node
-  {{- include "postern.metadata" (append $role (include "postern.voterAnnotations" . | fromYaml)) | nindent 2 }}
+  {{- include "postern.metadata" $role | nindent 2 }}
 spec:
   replicas: {{ include "postern.nodeCount" . }}
   serviceName: {{ .Release.Name }}-node

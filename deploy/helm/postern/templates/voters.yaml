@@ -5,25 +5,6 @@ A rollback renders nothing. It runs the hooks that were rendered for the revisio
 therefore carries a Job that compares its own pods with the voters that the cluster has when the Job runs.
 */}}
 
-{{/* postern.hasAdmissionPolicy is not empty if the release needs protection from revisions that have no such Job. */}}
-{{- define "postern.hasAdmissionPolicy" -}}
-{{- $setting := .Values.node.admissionPolicy | default "auto" }}
-{{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace (print .Release.Name "-node") }}
-{{- $grows := eq (dig "spec" "replicas" 0 $live | int) 3 }}
-{{- $hasGrown := dig "metadata" "annotations" "postern/admission-policy" "" $live }}
-{{- if or (eq $setting "always") (and (eq $setting "auto") (eq (int .Values.node.replicas) 5) (or $grows $hasGrown)) -}}
-true
-{{- end }}
-{{- end }}
-
-{{/* postern.voterAnnotations holds the annotations of the StatefulSet. */}}
-{{- define "postern.voterAnnotations" -}}
-postern/checked-replicas: {{ include "postern.nodeCount" . | quote }}
-{{- if include "postern.hasAdmissionPolicy" . }}
-postern/admission-policy: "true"
-{{- end }}
-{{- end }}
-
 {{- $name := print .Release.Name "-node" }}
 {{- $planned := include "postern.nodeIDs" (list . (include "postern.nodeCount" .)) }}
 # The Job of a rollback reads the nodes of the revision that is still running from this ConfigMap.
@@ -56,36 +37,4 @@ spec:
   backoffLimit: 0
   template:
     {{- include "postern.jobPod" (dict "root" $ "role" "voters" "args" $args "env" $env) | nindent 4 }}
-{{- end }}
-
-{{- if include "postern.hasAdmissionPolicy" . }}
-{{- $policy := print .Release.Namespace "." $name }}
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicy
-metadata:
-  name: {{ $policy }}
-  {{- include "postern.metadata" (list . "voters") | nindent 2 }}
-spec:
-  matchConstraints:
-    namespaceSelector:
-      matchLabels: {kubernetes.io/metadata.name: {{ quote .Release.Namespace }}}
-    resourceRules:
-      - {apiGroups: [apps], apiVersions: [v1], operations: [UPDATE], resources: [statefulsets], resourceNames: [{{ $name }}]}
-  validations:
-    - expression: >-
-        object.spec.replicas >= oldObject.spec.replicas ||
-        object.metadata.?annotations[?'postern/checked-replicas'].orValue('') == string(object.spec.replicas)
-      message: >-
-        this change has not checked that every voter keeps its pod. First remove the last nodes with
-        `postern admin peers remove`, and reduce node.replicas with `helm upgrade`
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
-metadata:
-  name: {{ $policy }}
-  {{- include "postern.metadata" (list . "voters") | nindent 2 }}
-spec:
-  policyName: {{ $policy }}
-  validationActions: [Deny]
 {{- end }}
