@@ -1,7 +1,6 @@
 package apigateway
 
 import (
-	"bytes"
 	"encoding/csv"
 	"errors"
 	"fmt"
@@ -63,7 +62,8 @@ func readKeyFile(data []byte) (rows []keyRow, warnings []string, err error) {
 	if err != nil {
 		return nil, nil, apierr.BadRequest("Invalid API key file: %v", err)
 	}
-	r := csv.NewReader(bytes.NewReader(text))
+	// Spreadsheets end lines with a bare carriage return "for Macintosh".
+	r := csv.NewReader(strings.NewReader(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text))))
 	r.FieldsPerRecord, r.TrimLeadingSpace = -1, true
 	header, err := r.Read()
 	if errors.Is(err, io.EOF) {

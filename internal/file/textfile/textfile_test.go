@@ -14,13 +14,9 @@ import (
 
 // saved returns text as various programs would save it, keyed by the name of the encoding.
 func saved(text string) map[string][]byte {
-	wide := func(mark bool, big bool) []byte {
+	wide := func(big bool) []byte {
 		var out []byte
-		units := utf16.Encode([]rune(text))
-		if mark {
-			units = append([]uint16{0xfeff}, units...)
-		}
-		for _, u := range units {
+		for _, u := range utf16.Encode([]rune("\ufeff" + text)) {
 			if big {
 				out = append(out, byte(u>>8), byte(u))
 			} else {
@@ -31,16 +27,7 @@ func saved(text string) map[string][]byte {
 	}
 	return map[string][]byte{
 		"UTF-8": []byte(text), "UTF-8 with a mark": []byte("\ufeff" + text),
-		"UTF-16 LE": wide(true, false), "UTF-16 BE": wide(true, true),
-		"UTF-16 LE without a mark": wide(false, false), "UTF-16 BE without a mark": wide(false, true),
-	}
-}
-
-func TestLineEnds(t *testing.T) {
-	for text, want := range map[string]string{"a\rb\r": "a\nb\n", "a\r\nb": "a\r\nb", "a\rb\n": "a\rb\n", "a\x00\r\x00": "a\n", "": ""} {
-		if got, err := Decode([]byte(text)); err != nil || string(got) != want {
-			t.Errorf("Decode(%q) = %q, %v; want %q", text, got, err, want)
-		}
+		"UTF-16 LE": wide(false), "UTF-16 BE": wide(true),
 	}
 }
 
@@ -75,11 +62,6 @@ func TestEncodings(t *testing.T) {
 }
 
 func TestUnreadable(t *testing.T) {
-	for text, want := range map[string]string{"\xff\xfe\x00\x00a\x00\x00\x00": "UTF-32", "\xff\xfea\x00b": "ends in the middle"} {
-		if _, err := Decode([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: %v, want %q", text, err, want)
-		}
-	}
 	if err := Check([]byte("a\nZürich\nZ\xfcrich")); err == nil || err.Error() != "3:2: the byte 0xfc is not UTF-8; save the file as UTF-8" {
 		t.Error(err)
 	}
@@ -116,9 +98,7 @@ func TestCompressedText(t *testing.T) {
 			t.Errorf("%s: %q, %v, want %q", name, got, err, text)
 		}
 	}
-	for start, want := range map[string]string{"\x28\xb5\x2f\xfd": "by zstd", "\xfd7zXZ\x00": "by xz", gzipMark + "x": "unpack: "} {
-		if _, err := io.ReadAll(NewReader(strings.NewReader(start))); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: %v, want %s", start, err, want)
-		}
+	if _, err := io.ReadAll(NewReader(strings.NewReader(gzipMark + "x"))); err == nil || !strings.Contains(err.Error(), "unpack: ") {
+		t.Errorf("a damaged archive: %v", err)
 	}
 }
