@@ -19,6 +19,8 @@ type row struct {
 	longest int
 	// lower is true if names must be in lower case.
 	lower bool
+	// alphanumeric is true if names can have only letters and digits.
+	alphanumeric bool
 	// reserved is a prefix that names must not have. It ends in a hyphen.
 	reserved string
 	// scoped is true if names are unique only within a parent resource.

@@ -136,6 +136,9 @@ func (s *Step) ownName() string {
 	if s.row.reserved != "" && strings.HasPrefix(strings.ToLower(name), s.row.reserved) {
 		name = name[:len(s.row.reserved)-1] + strings.TrimLeft(name[len(s.row.reserved):], "-")
 	}
+	if s.row.alphanumeric {
+		return strings.ReplaceAll(name, "-", "")
+	}
 	if s.row.lower {
 		// The name of a repository cannot contain two hyphens in a row.
 		return hyphens().ReplaceAllString(strings.ToLower(name), "-")
