@@ -27,19 +27,24 @@ func TestProgramsGetTheClusterAndNoForeignKey(t *testing.T) {
 		".aws/config":      "[profile work]\nregion = us-west-2\nendpoint_url = http://madeup.invalid\n",
 		".aws/credentials": "[work]\naws_access_key_id = AKIAMADEUP0000000001\naws_secret_access_key = madeup-profile\n",
 		"project/probe.sh": probeScript,
+		"shop.json":        `{"openapi": "3.0.1", "info": {"title": "shop"}, "paths": {"/": {"get": {"x-amazon-apigateway-integration": {"type": "mock"}}}}}`,
 	} {
 		file := filepath.Join(home, name)
 		mustAll(t, os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, []byte(text), 0o600))
 	}
 	var addresses setup.Addresses
 	clusters.Serve(t, exec.Command(binary, "dev", "--ports", "auto", "--nodes", "1", "--dns-profile", "instant"), &addresses)
+	imported := exec.Command(binary, "api", "import", filepath.Join(home, "shop.json"), "--stage", "test", "--api", "http://"+addresses.API)
+	if out, err := imported.CombinedOutput(); err != nil {
+		t.Fatalf("import the API: %v\n%s", err, out)
+	}
 	for name, words := range map[string]string{
 		"fault add":      "fault add calls apigateway quotas",
 		"vpc exec":       "vpc exec internet",
 		"function serve": "function serve probe",
 		"chaos run":      "chaos run --nodes 1 --edges 1 --rate 0 --for 1s --fault calls_all_slow_1ms",
 		"chaos sweep":    "chaos sweep --from internet",
-		"staleness":      "staleness",
+		"staleness":      "staleness shop/test",
 		"check":          "check",
 	} {
 		t.Run(name, func(t *testing.T) {

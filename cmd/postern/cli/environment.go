@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"google.golang.org/grpc/codes"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/internal/aws/clientenv"
+	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
 	stsv1 "github.com/posternhq/postern/proto/postern/sts/v1"
 )
 
@@ -35,12 +37,32 @@ func (f *Client) ProgramEnvironment(ctx context.Context) (*clientenv.Environment
 
 // knows reports whether the cluster treats an access key differently from a made-up one. A cluster without authentication accepts both.
 func (f *Client) knows(ctx context.Context, key aws.Credentials) (bool, error) {
+	// Programs must also start while the cluster has no leader.
+	ctx = metadata.AppendToOutgoingContext(ctx, envelope.Consistency, "stale")
 	owner, err := f.ownerOf(ctx, key)
 	if err != nil || owner == "" {
 		return false, err
 	}
 	stranger, err := f.ownerOf(ctx, aws.Credentials{AccessKeyID: clientenv.PlaceholderKey, SecretAccessKey: clientenv.PlaceholderKey})
-	return owner != stranger, err
+	if err != nil || owner != stranger {
+		return err == nil, err
+	}
+	return f.ownerLists(ctx, key)
+}
+
+// ownerLists reports whether an access key is among its owner's keys. That tells a root key of the default account from a made-up key.
+func (f *Client) ownerLists(ctx context.Context, key aws.Credentials) (bool, error) {
+	conn, err := f.dialAs(signatures{keys: staticKeys(key)})
+	if err != nil {
+		return false, err
+	}
+	defer conn.Close()
+	listed, err := iamv1.NewIAMClient(conn).ListAccessKeys(ctx, &iamv1.ListAccessKeysRequest{})
+	if code := status.Code(err); code == codes.Unavailable || code == codes.DeadlineExceeded {
+		return false, fmt.Errorf("ask whether the cluster knows your access key: %w", err)
+	}
+	isKey := func(k *iamv1.AccessKeyMetadata) bool { return k.GetAccessKeyId() == key.AccessKeyID }
+	return slices.ContainsFunc(listed.GetAccessKeyMetadata(), isKey), nil
 }
 
 // ownerOf returns the ARN of the identity for which the cluster takes an access key, or "" if the cluster refuses the key.
@@ -50,8 +72,6 @@ func (f *Client) ownerOf(ctx context.Context, key aws.Credentials) (string, erro
 		return "", err
 	}
 	defer conn.Close()
-	// Programs must also start while the cluster has no leader.
-	ctx = metadata.AppendToOutgoingContext(ctx, envelope.Consistency, "stale")
 	identity, err := stsv1.NewSTSClient(conn).GetCallerIdentity(ctx, &stsv1.GetCallerIdentityRequest{})
 	switch status.Code(err) {
 	case codes.OK:
