@@ -15,8 +15,9 @@ import (
 	"github.com/posternhq/postern/internal/sched"
 )
 
-// cleanUpTimeout is how long the deletion of the load's resources may take. It covers an election after the last fault.
-const cleanUpTimeout = 30 * time.Second
+// cleanUpTimeout is how long the deletion of the load's resources may take. It covers an election after the last fault,
+// and delays the error of a run whose cluster hangs.
+const cleanUpTimeout = 15 * time.Second
 
 const retryInterval = 200 * time.Millisecond
 
