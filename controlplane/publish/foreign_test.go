@@ -231,7 +231,7 @@ func TestEdgeWithoutCacheRefusesOlderRelease(t *testing.T) {
 	}
 }
 
-func TestEdgeFollowsUpgradesAndRollbacks(t *testing.T) {
+func TestEdgeFollowsUpgrades(t *testing.T) {
 	dir := t.TempDir()
 	e := startTraveller(t, nil, func(c *receive.Config) { c.Dir = dir })
 	stored := func(text string) func() bool {
@@ -243,13 +243,11 @@ func TestEdgeFollowsUpgradesAndRollbacks(t *testing.T) {
 	e.home.identity.Store(originalCluster)
 	poll.Until(t, "the edge learns the ID on its open stream", stored(`"original"`))
 
-	for _, identity := range []*syncv1.Cluster{{Id: "upgraded-again"}, nil} {
-		e.home.identity.Store(identity)
-		e.meet(e.home)
-		poll.Until(t, "the edge has the new ID", stored(`"id":"`+identity.GetId()+`"`))
-		e.home.advance(1)
-		e.home.reached(0)
-	}
+	e.home.identity.Store(&syncv1.Cluster{Id: "upgraded-again"})
+	e.meet(e.home)
+	poll.Until(t, "the edge has the new ID", stored(`"id":"upgraded-again"`))
+	e.home.advance(1)
+	e.home.reached(0)
 }
 
 func TestEphemeralEdgeOfAnotherClusterStops(t *testing.T) {

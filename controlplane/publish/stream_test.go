@@ -1,16 +1,22 @@
 package publish_test
 
 import (
+	"bytes"
+	"compress/flate"
 	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	"google.golang.org/grpc"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/dataplane/receive"
 	"github.com/posternhq/postern/internal/delivery"
@@ -48,6 +54,28 @@ func TestChangesReachAnEdge(t *testing.T) {
 	poll.Until(t, "freshness is known", func() bool { return e.Freshness() < 5*time.Second })
 }
 
+// resourcesOf returns the resources in one part of a snapshot, including the packed ones.
+func resourcesOf(t *testing.T, s *syncv1.Snapshot) []*syncv1.Resource {
+	t.Helper()
+	all := s.GetResources()
+	for _, packed := range s.GetPacked() {
+		data, err := io.ReadAll(flate.NewReader(bytes.NewReader(packed)))
+		part := &syncv1.Snapshot{}
+		if err := errors.Join(err, proto.Unmarshal(data, part)); err != nil {
+			t.Fatal(err)
+		}
+		all = append(all, part.GetResources()...)
+	}
+	return all
+}
+
+func TestEdgeOfAnUnsupportedReleaseIsRefused(t *testing.T) {
+	hello := &syncv1.Hello{Domain: syncv1.Domain_DOMAIN_EDGE, Carrier: "edge-1", Places: []*syncv1.PlaceInfo{{Id: "edge-1", Kind: "edge"}}}
+	if _, err := open(t, newLab(t, 1).nodes[0], hello).Recv(); err == nil || !strings.Contains(err.Error(), "upgrade") {
+		t.Errorf("got %v, want an error that asks for an upgrade", err)
+	}
+}
+
 // A reconnecting edge receives only the difference.
 func TestResumeSendsTheDifference(t *testing.T) {
 	l := newLab(t, 1)
@@ -74,9 +102,10 @@ func TestResumeSendsTheDifference(t *testing.T) {
 		if s == nil {
 			continue
 		}
-		for _, r := range s.GetResources() {
+		for _, r := range resourcesOf(t, s) {
+			hash := sha256.Sum256(r.GetBody())
 			got[r.GetName()] = true
-			hello.Hashes[r.GetName()] = r.GetHash()
+			hello.Hashes[r.GetName()] = hash[:]
 		}
 		if !s.GetFull() {
 			t.Fatal("a client without hashes gets everything")
@@ -93,7 +122,7 @@ func TestResumeSendsTheDifference(t *testing.T) {
 	hello.Hashes["vpc/vpc-gone"] = make([]byte, sha256.Size)
 	stream = open(t, l.nodes[0], hello)
 	s := next(t, stream).GetSnapshot()
-	if s.GetFull() || len(s.GetResources()) != 1 || s.GetResources()[0].GetName() != "settings" ||
+	if changed := resourcesOf(t, s); s.GetFull() || len(changed) != 1 || changed[0].GetName() != "settings" ||
 		len(s.GetRemoved()) != 1 || s.GetRemoved()[0] != "vpc/vpc-gone" {
 		t.Fatalf("difference of one changed and one removed: %v", s)
 	}
