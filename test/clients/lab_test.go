@@ -149,7 +149,9 @@ func (l *lab) start(ctx context.Context) error {
 	if err := errors.Join(os.Mkdir(l.home, 0o700), l.user.own(l.home)); err != nil {
 		return err
 	}
-	dev := l.command(context.WithoutCancel(ctx), binary, "dev", "--nodes", "1", "--edges", "2", "--dns-profile", "instant", "--ports", "auto")
+	// The tests' functions have no roles or permissions.
+	dev := l.command(context.WithoutCancel(ctx), binary, "dev", "--nodes", "1", "--edges", "2", "--dns-profile", "instant",
+		"--ports", "auto", "--no-strict")
 	dev.Env = append(dev.Env, "AWS_SESSION_TOKEN="+shellSecret, "GITHUB_TOKEN="+shellSecret)
 	dev.Stdout, dev.Stderr = &l.output, &l.output
 	var err error

@@ -17,7 +17,7 @@ import (
 // A backend that accepts only a stage's client certificate serves that stage's clients.
 func TestBackendsVerifyClientCertificates(t *testing.T) {
 	t.Parallel()
-	r, ctx := newReplay(t), t.Context()
+	r, ctx := newReplay(t, strict), t.Context()
 	api := r.clients.apigateway
 	certificate, err := api.GenerateClientCertificate(ctx, &apigateway.GenerateClientCertificateInput{})
 	if err != nil {

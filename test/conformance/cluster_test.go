@@ -29,11 +29,13 @@ var (
 	// permissive accepts endpoints that do not exist, such as the literal ids of
 	// the seed document.
 	permissive = &lab{settings: &adminv1.Settings{UnknownEndpoints: aws.String("allow")}}
+	// lenient accepts the recordings, which leave out some resources that their calls name.
+	lenient = &lab{settings: &adminv1.Settings{Strict: aws.Bool(false)}}
 )
 
 func TestMain(m *testing.M) {
 	code := m.Run()
-	for _, l := range []*lab{strict, permissive} {
+	for _, l := range []*lab{strict, permissive, lenient} {
 		if l.stop == nil {
 			continue
 		}

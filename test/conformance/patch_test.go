@@ -164,11 +164,18 @@ func TestPatchPaths(t *testing.T) {
 	}
 }
 
-// createRole creates an IAM role that API Gateway may assume.
+// createRole creates an IAM role with which API Gateway may write logs.
 func createRole(t *testing.T, account, name string) {
 	t.Helper()
-	form := url.Values{"Action": {"CreateRole"}, "Version": {"2010-05-08"}, "RoleName": {name}, "AssumeRolePolicyDocument": {
-		`{"Version":"2012-10-17","Statement":{"Effect":"Allow","Principal":{"Service":"apigateway.amazonaws.com"},"Action":"sts:AssumeRole"}}`}}
+	callIAM(t, account, url.Values{"Action": {"CreateRole"}, "RoleName": {name}, "AssumeRolePolicyDocument": {
+		`{"Version":"2012-10-17","Statement":{"Effect":"Allow","Principal":{"Service":"apigateway.amazonaws.com"},"Action":"sts:AssumeRole"}}`}})
+	callIAM(t, account, url.Values{"Action": {"PutRolePolicy"}, "RoleName": {name}, "PolicyName": {"logs"}, "PolicyDocument": {
+		`{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":"logs:*","Resource":"*"}}`}})
+}
+
+func callIAM(t *testing.T, account string, form url.Values) {
+	t.Helper()
+	form.Set("Version", "2010-05-08")
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+cluster(t).API, strings.NewReader(form.Encode()))
 	if err != nil {
 		t.Fatal(err)

@@ -39,7 +39,7 @@ func (s *score) add(o score) {
 // TestRecorded replays the recorded AWS sequences, prints the score, and fails if the score drops. With -v, it prints
 // every difference.
 func TestRecorded(t *testing.T) {
-	cluster(t)
+	lenient.addresses(t)
 	var files []string
 	for _, pattern := range []string{"*.json", "cloudformation/*.json"} {
 		found, err := filepath.Glob(filepath.Join(recordedFolder, pattern))
@@ -87,7 +87,7 @@ var scoreTable string
 func replaySequence(t *testing.T, id string, s sequence, supplied map[string][]call) score {
 	t.Helper()
 	var sum score
-	r := newReplay(t)
+	r := newReplay(t, lenient)
 	for i, step := range s.Steps {
 		known, matched := &sum.known, &sum.matched
 		if len(step.Calls) == 0 && step.Of == "" {

@@ -43,6 +43,7 @@ type replay struct {
 	t       testing.TB
 	ctx     context.Context
 	clients clients
+	public  string // the address of public APIs
 	bound   bindings
 	// newest holds the newest value seen in responses for each kind of identifier. Kinds are named as in requests, such
 	// as restApiId and VpcId.
@@ -50,12 +51,13 @@ type replay struct {
 	last   map[string]any // the response to the last call
 }
 
-func newReplay(t testing.TB) *replay {
+func newReplay(t testing.TB, l *lab) *replay {
 	id := account()
 	return &replay{
 		t:       t,
 		ctx:     t.Context(),
-		clients: newClients(cluster(t).API, id, region),
+		clients: newClients(l.addresses(t).API, id, region),
+		public:  l.addresses(t).Public,
 		bound:   bindings{"<region>": region, "<partition>": "aws", ownAccount: id},
 		newest:  make(map[string]string),
 	}

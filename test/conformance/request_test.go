@@ -44,11 +44,10 @@ func (r *replay) request(t testing.TB, c call, recorded any) any {
 		t.Fatal(err)
 	}
 	host := r.newest["restapiid"] + ".execute-api." + region + ".amazonaws.com"
-	public := cluster(t).Public
 	transport := &http.Transport{
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, // other tests check certificates
 		DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, network, public)
+			return new(net.Dialer).DialContext(ctx, network, r.public)
 		},
 	}
 	defer transport.CloseIdleConnections()

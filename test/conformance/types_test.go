@@ -16,7 +16,7 @@ func TestTypes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := newReplay(t)
+	r := newReplay(t, strict)
 	stack := map[string]any{"StackName": "types"}
 	deploy := func(operation, word, number, want string) (ids map[string]string) {
 		t.Helper()

@@ -2,6 +2,7 @@
 package console_test
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -58,6 +59,8 @@ func start(t *testing.T) *lab {
 // run runs a cluster until the end of the test, or until it is stopped.
 func run(t *testing.T, cfg local.Config) (l *lab, stop func()) {
 	t.Helper()
+	// Only a lenient cluster stores the settings about which the pages warn.
+	cfg.Settings = cmp.Or(cfg.Settings, &adminv1.Settings{Strict: new(false)})
 	c, err := local.New(cfg)
 	if err != nil {
 		t.Fatal(err)

@@ -65,7 +65,7 @@ func TestFirstRequestsOfSeparateEdges(t *testing.T) {
 		c.faults(t, "clear")
 	}
 	r, err := clusters.Run(within(t, patience), binary, "fault", "add", "--dir", c.dir, fault, "--", binary, "version")
-	if err != nil || r.Exit != 0 || !strings.Contains(r.Stderr, fault+": no hits") {
+	if err != nil || r.Exit != 1 || !strings.Contains(r.Stderr, fault+": no hits") {
 		t.Errorf("a program that calls no API: %+v, %v", r, err)
 	}
 }
@@ -149,7 +149,7 @@ func TestHitsBeforeAReset(t *testing.T) {
 			exit            int
 		}{
 			{reset + call, "0", 1},
-			{call + reset, "1", 0},
+			{call + reset, "1", 1},
 			{call + reset + call, "2", 1},
 			{call + "exit 7", "2", 7},
 		} {

@@ -88,7 +88,8 @@ func (routedShop) wantResponse(t *testing.T, client *http.Client, url, want stri
 // there to a restored cluster.
 func TestRoutingRules(t *testing.T) {
 	optional.Tool(t, "curl")
-	c := up(t, t.TempDir(), "--nodes", "1", "--edges", "1")
+	// The domain name has no certificate.
+	c := up(t, t.TempDir(), "--nodes", "1", "--edges", "1", "--no-strict")
 	s := newRoutedShop(t, c)
 	t.Setenv("POSTERN_API", "http://"+c.addresses.API)
 	t.Setenv("AWS_REGION", "us-west-2")

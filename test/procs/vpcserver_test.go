@@ -106,7 +106,8 @@ func listed(t *testing.T, ctx context.Context, c *clusters.Cluster) (servers []l
 // after its command is killed.
 func TestServerInVPC(t *testing.T) {
 	optional.Tool(t, "curl")
-	c := start(t, clusters.Config{Nodes: 1, Edges: 1})
+	// AWS would refuse the integration, which calls a private address without a VPC link.
+	c := start(t, clusters.Config{Nodes: 1, Edges: 1, NodeArgs: []string{"--no-strict"}})
 	ctx := within(t, 2*patience)
 	api, err := tenant.New(ctx, c)
 	if err != nil {

@@ -172,7 +172,9 @@ func (n *network) accessKey() (line string) {
 		for _, m := range n.machines {
 			for _, s := range m.running {
 				if file := savedKey.FindStringSubmatch(s.text()); file != nil {
-					line = "export AWS_SHARED_CREDENTIALS_FILE=" + file[1]
+					// curl takes the key from the variables.
+					line = "export AWS_SHARED_CREDENTIALS_FILE=" + file[1] +
+						` $(awk -F ' *= *' '/^aws_/ { print toupper($1) "=" $2 }' ` + file[1] + ")"
 					return true
 				}
 			}

@@ -6,6 +6,7 @@
 package seed_test
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -53,6 +54,9 @@ type lab struct {
 
 // startLab runs a cluster until its stop is called.
 func startLab(cfg local.Config) (*lab, error) {
+	// The tests' domain names have no certificates. The tests of strict mode turn it on.
+	cfg.Settings = cmp.Or(cfg.Settings, &adminv1.Settings{})
+	cfg.Settings.Strict = cmp.Or(cfg.Settings.Strict, new(false))
 	cluster, err := local.New(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("assemble the cluster: %w", err)
