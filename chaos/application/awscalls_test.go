@@ -57,7 +57,7 @@ func afterEarlierCalls(t *testing.T, hop *adminv1.Hop) *Application {
 }
 
 func TestEarlierAWSCallOfAServerNeedsEvidence(t *testing.T) {
-	a := afterEarlierCalls(t, &adminv1.Hop{Detail: `the fault "zone a down" is in force`})
+	a := afterEarlierCalls(t, &adminv1.Hop{Faults: []string{"zone a down"}})
 	if states := a.statesOfCalls(a.calls.calls); len(states) != 1 || states[0].stop == nil || states[0].met {
 		t.Errorf("got the calls %+v, want one that is stopped, and whose caller has not met the failure", states)
 	}

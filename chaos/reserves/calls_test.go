@@ -46,8 +46,8 @@ func TestCallsThatReachNoEdge(t *testing.T) {
 	connection := &adminv1.Flow{Kind: flow.Connection, Client: function, Name: api, Address: "10.1.1.5", Port: 443}
 	blocked := &trace{Paths: []*adminv1.ConnectionPath{{ConnectionFails: true, Hops: []*adminv1.Hop{{Kind: "egress rules"}}}}}
 	unresolved := &trace{Paths: []*adminv1.ConnectionPath{{Hops: []*adminv1.Hop{{Kind: hopkind.Name}}}}}
-	ofOlderNode := &adminv1.Hop{Kind: hopkind.Fault, Detail: `the faults "a" and "b" are in force`}
-	faulty := &trace{Paths: []*adminv1.ConnectionPath{{Hops: []*adminv1.Hop{ofOlderNode}}}}
+	underFaults := &adminv1.Hop{Kind: hopkind.Fault, Faults: []string{"a", "b"}}
+	faulty := &trace{Paths: []*adminv1.ConnectionPath{{Hops: []*adminv1.Hop{underFaults}}}}
 	restricted := &trace{Doubts: []*adminv1.Doubt{{Name: DoubtServiceEndpoint}}}
 	for name, test := range map[string]struct {
 		call  *adminv1.Flow

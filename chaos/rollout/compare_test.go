@@ -11,7 +11,14 @@ import (
 
 type routes = []*edgev1.RouteCounts
 
+// sampleOf returns the sample of some counts. Counts that name one method have that method in both deployments.
 func sampleOf(r routes) (s sample) {
+	for _, counts := range r {
+		if counts.GetStageRoute() == "" && counts.GetCanaryRoute() == "" {
+			counts.StageRoute = counts.GetRoute()
+			counts.CanaryRoute = counts.GetRoute()
+		}
+	}
 	s.add(&edgev1.DeploymentCounts{Routes: r}, nil)
 	return s
 }

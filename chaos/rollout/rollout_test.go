@@ -93,15 +93,6 @@ func TestWindow(t *testing.T) {
 	}
 }
 
-func TestEdgeOfOlderReleaseIsMissing(t *testing.T) {
-	old := &edgev1.CanaryCounts{DeploymentId: "old", CanaryDeploymentId: "new", PercentTraffic: 25}
-	w := newWindow(split{"old", "new", 25})
-	w.update(&adminv1.GetCanaryCountsResponse{Edges: map[string]*edgev1.CanaryCounts{"a": old}}, time.Unix(1, 0))
-	if w.missing["a"] == "" {
-		t.Error("the counts of an edge that takes a 404 for a success are accepted")
-	}
-}
-
 func TestEvidence(t *testing.T) {
 	silent := map[string]string{"edge2": "cut off"}
 	for name, tt := range map[string]struct {

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/posternhq/postern/chaos/history"
+	"github.com/posternhq/postern/internal/requestclass"
 	"github.com/posternhq/postern/internal/requestfeed"
 )
 
@@ -17,6 +18,7 @@ func TestOutcomeOfRequest(t *testing.T) {
 		{Status: 200, BackendStatus: 500}: history.Failed,
 		{Status: 500, DefaultStatus: 403}: history.Failed,
 	} {
+		request.Class = requestclass.Statuses{Sent: request.Status, Gateway: request.DefaultStatus, Backend: request.BackendStatus}.Class()
 		if got := new(feedReader).historyLine(request, 0).Outcome; got != want {
 			t.Errorf("status %d in place of %d: got the outcome %q, want %q", request.Status, request.DefaultStatus, got, want)
 		}

@@ -217,7 +217,6 @@ func TestClientThatReportsItself(t *testing.T) {
 		"a blank line":               {more: client, method: steps{throttle, own}, cfg: reporting(Program{LastLog: userprogram.Log{At: second(2)}}, fine)},
 		"a warning without a gate":   {more: question, method: steps{throttle}, cfg: asking, says: "to standard error"},
 		"an accepted warning":        {more: client, method: steps{throttle, own}, cfg: accepting("standard-error", warning(9999, fine))},
-		"the name of release 1.7.0":  {more: client, method: steps{throttle, own}, cfg: accepting("failed-requests", warning(9999, fine))},
 		"a log and ignored errors":   {more: client, method: method, cfg: accepting("standard-error", ignoring), code: 2, says: doubt},
 		"a retry for each error":     {more: client, method: method, cfg: retrying(2)},
 		"too few retries":            {more: client, method: method, cfg: retrying(1), code: 2, says: doubt},

@@ -94,7 +94,7 @@ func TestForgottenVoterIsRefused(t *testing.T) {
 	if err := n3.WaitStarted(ctx(t)); err != nil {
 		t.Fatal(err)
 	}
-	join := &clusterv1.JoinRequest{Id: n3.RaftID(), Address: l.raft["n3"], Voter: true, Instance: n3.InstanceID()}
+	join := &clusterv1.JoinRequest{Id: n3.RaftID(), Address: l.raft["n3"], Instance: n3.InstanceID()}
 	ask := func() error {
 		conn, err := l.peerConn("test", n3)(l.raft[l.leader("n3")])
 		if err != nil {
@@ -118,8 +118,7 @@ func TestForgottenVoterIsRefused(t *testing.T) {
 // A peer may introduce itself while a node stops. The node must no longer write to its directory.
 func TestStoppedNodeLeavesItsFolder(t *testing.T) {
 	l := newLab(t, nil)
-	l.start("n1")
-	l.ready()
+	l.founders("n1")
 	n := l.nodes["n1"]
 	l.stop("n1")
 	path := filepath.Join(l.folder("n1"), "identity.json")
@@ -127,7 +126,8 @@ func TestStoppedNodeLeavesItsFolder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = n.PeerServer().Introduce(ctx(t), &clusterv1.IntroduceRequest{Id: "n9", Instance: "late"})
+	late := &clusterv1.NodeDescription{Id: "n3", Instance: "late", Empty: true}
+	_, err = n.PeerServer().Introduce(ctx(t), &clusterv1.IntroduceRequest{Id: "n3", Instance: "late", Node: late})
 	if status.Code(err) != codes.Unavailable {
 		t.Errorf("a stopped node answers an introduction with %v", err)
 	}
@@ -182,7 +182,7 @@ func TestPeerCallsOfFollower(t *testing.T) {
 		}
 	}
 	n4 := l.add("n4")
-	join := &clusterv1.JoinRequest{Id: "n4", Address: l.raft["n4"], Voter: true, Instance: n4.InstanceID()}
+	join := &clusterv1.JoinRequest{Id: "n4", Address: l.raft["n4"], Instance: n4.InstanceID()}
 	poll.Until(t, "n4 joins by a follower", func() bool {
 		for id, n := range l.nodes {
 			if id != "n4" && !n.IsLeader() {

@@ -61,8 +61,6 @@ func TestGate(t *testing.T) {
 		t.Fatal(err)
 	}
 	admission := newTestAdmission(t, testNode{id: "n1"})
-	// The older handshake has no response, so Dial returns before the test reads the accepted connection.
-	admission.recordAdmitted("n1")
 	g := newGatedStreamLayer(tcp{ln}, admission, "n1:4781")
 	defer func() { _ = g.Close() }()
 	if g.Addr().String() != "n1:4781" {
@@ -77,6 +75,8 @@ func TestGate(t *testing.T) {
 				close(accepted)
 				return
 			}
+			// The first read answers the handshake, for which Dial waits.
+			go func() { _, _ = c.Read(make([]byte, 1)) }()
 			accepted <- c
 		}
 	}()

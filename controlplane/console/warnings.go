@@ -3,6 +3,9 @@ package console
 import (
 	"slices"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/posternhq/postern/controlplane/apierr"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
@@ -15,10 +18,10 @@ type awsWarnings struct {
 }
 
 // warningsAbout returns the warnings about the object with an ID. If id is empty, it returns all warnings in the user's
-// account and region. There are none for a user who may not list them.
+// account and region. There are none for a user who may not list them, or without the admin service.
 func (v *visit) warningsAbout(id string) (awsWarnings, error) {
 	answer, err := v.admin.ListWarnings(v.ctx, &adminv1.ListWarningsRequest{})
-	if err != nil && apierr.FromGRPC(err).Kind != apierr.KindAccessDenied {
+	if err != nil && status.Code(err) != codes.Unimplemented && apierr.FromGRPC(err).Kind != apierr.KindAccessDenied {
 		return awsWarnings{}, err
 	}
 	list := slices.DeleteFunc(answer.GetWarnings(), func(w *adminv1.Warning) bool {

@@ -1,7 +1,6 @@
 package faults
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -87,7 +86,7 @@ func TestAdd(t *testing.T) {
 		if got := supervisor.request.UntilCleared; got != c.untilCleared {
 			t.Errorf("%s: until_cleared = %t, want %t", c.name, got, c.untilCleared)
 		}
-		if got, want := supervisor.request.ForMS, cmp.Or(c.lasts, MaxDuration).Milliseconds(); c.supervised && got != want {
+		if got, want := supervisor.request.ForMS, c.lasts.Milliseconds(); c.supervised && got != want {
 			t.Errorf("%s: for_ms = %v, want %d", c.name, got, want)
 		}
 	}

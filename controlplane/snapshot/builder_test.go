@@ -213,33 +213,29 @@ func TestEndpointsFollowTheirNetwork(t *testing.T) {
 		rule("tcp", 443, 443, "10.7.1.0/24"), rule("tcp", 0, 65535, "sg-2"), rule("-1", 0, 0, "10.8.0.0/16"),
 		rule("tcp", 80, 442, "10.9.0.0/16"), rule("udp", 443, 443, "10.10.0.0/16"))))
 	f.step("settings vpc/vpc-1 vpce/vpce-1", puts(eni("vpc-1", "eni-1", "10.7.1.5", "sg-1")))
-	f.step("settings vpc/vpc-1 vpce/vpce-1", puts(eni("vpc-1", "eni-c", "10.7.0.9", "sg-2")))
+	f.step("settings vpc/vpc-1", puts(eni("vpc-1", "eni-c", "10.7.0.9", "sg-2")))
 	expect(f, "vpce/vpce-1", &edgev1.VpcEndpoint{}, &edgev1.VpcEndpoint{
 		Id: "vpce-1", Account: account, Region: region, VpcId: "vpc-1",
-		Enis:         []*edgev1.Eni{{Id: "eni-1", Az: "us-west-2a", Address: "10.7.1.5", BindAddress: "127.7.1.5"}},
-		IngressCidrs: []string{"10.7.0.9/32", "10.7.1.0/24", "10.8.0.0/16"},
+		Enis: []*edgev1.Eni{{Id: "eni-1", Az: "us-west-2a", Address: "10.7.1.5", BindAddress: "127.7.1.5"}},
 	})
 	if f.have["vpce/vpce-1"].VPC != "vpc-1" || f.have["vpc/vpc-1"].VPC != "" {
 		t.Fatal("endpoints are scoped to their VPC, VPCs are for all")
 	}
-	f.step("vpc/vpc-1 vpce/vpce-1", puts(eni("vpc-1", "eni-c", "10.7.0.9", "sg-1")))
-	// The rules of a group apply to its endpoints.
-	f.step("vpc/vpc-1 vpce/vpce-1", puts(group("vpc-1", "sg-1", rule("6", 443, 443, "0.0.0.0/0"))))
+	f.step("vpc/vpc-1", puts(eni("vpc-1", "eni-c", "10.7.0.9", "sg-1")))
+	// The rules of a group are part of its VPC.
+	f.step("vpc/vpc-1", puts(group("vpc-1", "sg-1", rule("6", 443, 443, "0.0.0.0/0"))))
 	// The entries of a prefix list also apply, once the list exists.
 	fromList := rule("6", 443, 443, "")
 	fromList.CidrIpv4, fromList.PrefixListId = nil, new("pl-1")
-	f.step("vpc/vpc-1 vpce/vpce-1", puts(group("vpc-1", "sg-1", fromList)))
+	f.step("vpc/vpc-1", puts(group("vpc-1", "sg-1", fromList)))
 	list := &statev1.Record{
 		Key: key(statev1.Type_TYPE_PREFIX_LIST, "pl-1"),
 		Value: &statev1.Record_PrefixList{PrefixList: &statev1.PrefixList{
 			List: &ec2v1.ManagedPrefixList{PrefixListId: new("pl-1")}, Entries: []*ec2v1.PrefixListEntry{{Cidr: new("10.9.0.0/16")}},
 		}},
 	}
-	f.step("vpc/vpc-1 vpce/vpce-1", puts(list))
-	if got := new(edgev1.VpcEndpoint); proto.Unmarshal(f.have["vpce/vpce-1"].Body, got) != nil || !slices.Contains(got.GetIngressCidrs(), "10.9.0.0/16") {
-		t.Fatalf("the prefix list admits nobody: %v", got)
-	}
-	f.step("vpc/vpc-1 vpce/vpce-1", puts(group("vpc-1", "sg-1", rule("6", 443, 443, "0.0.0.0/0"))))
+	f.step("vpc/vpc-1", puts(list))
+	f.step("vpc/vpc-1", puts(group("vpc-1", "sg-1", rule("6", 443, 443, "0.0.0.0/0"))))
 	// Another address, another octet.
 	f.step("settings vpc/vpc-1 vpce/vpce-1", puts(eni("vpc-1", "eni-1", "10.7.1.6", "sg-1")))
 	f.step("vpc/vpc-1 vpce/vpce-1", puts(vpc("vpc-1", "10.7.0.0/16", 9)))
@@ -286,20 +282,6 @@ func TestLateInterfacesFollowTheClock(t *testing.T) {
 	f.step("", puts(clock(950, 1200, 1)))
 	f.step("-vpce/vpce-1", nil, late.GetKey())
 	f.step("", puts(clock(960, 1200, 1)))
-}
-
-func TestOnPremisesClientsAreRouted(t *testing.T) {
-	f := newFeed(t)
-	f.step("settings vpc/vpc-1 vpc/vpc-2", puts(vpc("vpc-1", "10.7.0.0/16", 7), vpc("vpc-2", "10.8.0.0/16", 8)))
-	client := eni("onprem", "eni-o", "192.168.3.4")
-	client.GetNetworkInterface().Tags = []*ec2v1.Tag{{Key: proto.String("postern:routes"), Value: proto.String("vpc-1,vpc-2")}}
-	f.step("settings vpc/vpc-1 vpc/vpc-2", puts(client))
-	expect(f, "vpc/vpc-2", &edgev1.Vpc{}, &edgev1.Vpc{Id: "vpc-2", Account: account, Region: region, Cidrs: []string{"10.8.0.0/16"}, LoopbackOctet: 8,
-		RoutedClients: []*edgev1.Client{{Address: "192.168.3.4", BindAddress: "127.255.3.4"}}})
-	client = proto.CloneOf(client)
-	client.GetNetworkInterface().Tags[0].Value = proto.String("vpc-1")
-	f.step("vpc/vpc-2", puts(client))
-	f.step("settings vpc/vpc-1", nil, client.GetKey())
 }
 
 func TestAddressesAsTheyAre(t *testing.T) {

@@ -65,19 +65,6 @@ func TestClientFollowsOneCluster(t *testing.T) {
 	}
 }
 
-func TestRollbackToAnOlderReleaseForgetsTheCluster(t *testing.T) {
-	converse(t, func(d *dialogue) {
-		d.join(original)
-		d.say("refused{}")
-		d.start()
-		d.expect(`id:"a"`)
-		d.publish(200)
-		d.expect("no level=")
-		d.start()
-		d.expect(`no id:"a"`, `"r200"`, `no "r150"`)
-	})
-}
-
 func TestOnlyAnIdleEphemeralProcessGivesWayToAnotherCluster(t *testing.T) {
 	for _, tt := range []struct {
 		isEphemeral  bool
@@ -100,7 +87,6 @@ func TestOnlyAnIdleEphemeralProcessGivesWayToAnotherCluster(t *testing.T) {
 }
 
 func TestClientLeavesANodeThatIsCutOff(t *testing.T) {
-	unknown := status.Error(codes.Unimplemented, "")
 	for name, tt := range map[string]struct {
 		joined          string
 		cluster, health any
@@ -109,9 +95,6 @@ func TestClientLeavesANodeThatIsCutOff(t *testing.T) {
 		"for a node in contact":       {original, original, "status:SERVING", "n3 hello"},
 		"not for one without contact": {original, original, "status:NOT_SERVING", "no hello"},
 		"not for another cluster":     {original, unrelated, "status:SERVING", "no hello"},
-		"for an older release":        {original, unknown, unknown, "n3 hello"},
-		"for one without that check":  {original, unknown, status.Error(codes.NotFound, ""), "n3 hello"},
-		"not for one from before":     {restoredFirst, unknown, unknown, "no hello"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			converse(t, func(d *dialogue) {

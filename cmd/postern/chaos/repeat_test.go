@@ -1,8 +1,6 @@
 package chaos
 
 import (
-	"os"
-	"path/filepath"
 	"slices"
 	"testing"
 )
@@ -18,23 +16,5 @@ func TestFlags(t *testing.T) {
 	}
 	if got, err := flagsOf(dir); err != nil || !slices.Equal(got, f) {
 		t.Errorf("flags read back = %q, %v; want %q", got, err, f)
-	}
-}
-
-// Results of older versions can be shortened, too.
-func TestOlderFlags(t *testing.T) {
-	for text, want := range map[string]flags{
-		`{"seed":17,"nodes":5,"edges":2,"rate":2}`: {"--sim", "--nodes", "5", "--seed", "17"},
-		"": nil, // of real processes
-	} {
-		dir := t.TempDir()
-		if text != "" {
-			if err := os.WriteFile(filepath.Join(dir, "simulation.json"), []byte(text), 0o600); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if got, err := flagsOf(dir); err != nil || !slices.Equal(got, want) {
-			t.Errorf("%s: %q, %v, want %q", text, got, err, want)
-		}
 	}
 }

@@ -34,9 +34,7 @@ func TestSeveralURLs(t *testing.T) {
 			t.Fatal(err)
 		}
 		s, h := grpc.NewServer(), health.NewServer()
-		if contact != healthv1.HealthCheckResponse_SERVICE_UNKNOWN {
-			h.SetServingStatus(adminv1.Admin_ServiceDesc.ServiceName, contact)
-		}
+		h.SetServingStatus(adminv1.Admin_ServiceDesc.ServiceName, contact)
 		healthv1.RegisterHealthServer(s, h)
 		adminv1.RegisterAdminServer(s, named{name: name})
 		go func() { _ = s.Serve(ln) }()
@@ -45,11 +43,9 @@ func TestSeveralURLs(t *testing.T) {
 	}
 	dead := "http://" + freeport.Closed
 	alone := node("alone", healthv1.HealthCheckResponse_NOT_SERVING)
-	older := node("older", healthv1.HealthCheckResponse_SERVICE_UNKNOWN)
 	good := node("good", healthv1.HealthCheckResponse_SERVING)
 	for want, urls := range map[string][]string{
 		"good":  {dead, alone, good},
-		"older": {alone, older},
 		"alone": {dead, alone},
 	} {
 		f := &Client{API: urls}

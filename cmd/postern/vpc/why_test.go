@@ -33,6 +33,7 @@ func TestPrintAnswer(t *testing.T) {
 	}
 	out.Reset()
 	answer.Paths[0].Reached = true
+	answer.Verdict = adminv1.Verdict_VERDICT_REACHED
 	if printAnswer(&cli.Globals{Stdout: &out, Output: "json"}, answer) != nil {
 		t.Error("an open connection is not reached")
 	}

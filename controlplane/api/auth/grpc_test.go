@@ -65,7 +65,7 @@ func TestSignatureCoversWholeCall(t *testing.T) {
 		{name: "a unary call", signed: remove, want: codes.Unimplemented},
 		{name: "another message", signed: remove, sent: &adminv1.RemovePlaceRequest{Id: "e2"}, want: codes.Unauthenticated},
 		{name: "added metadata", signed: remove, edit: addRegion, want: codes.Unauthenticated},
-		{name: "only the legacy signature", signed: remove, edit: downgrade, want: codes.Unauthenticated, message: "a proxy must"},
+		{name: "a signature without the message", signed: remove, edit: downgrade, want: codes.Unauthenticated, message: "does not cover"},
 		{name: "no signature", signed: remove, edit: func(md metadata.MD) { clear(md) }, want: codes.Unauthenticated, message: "AWS_"},
 		{name: "a stream", signed: &adminv1.WaitRequest{}, want: codes.Unimplemented},
 		{name: "a stream's message", signed: &adminv1.WaitRequest{}, sent: &adminv1.WaitRequest{Index: 1}, want: codes.Unauthenticated},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -504,7 +505,8 @@ func TestGRPC(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return metadata.NewIncomingContext(t.Context(), md)
+		received := context.WithValue(t.Context(), hashedMessageKey{}, &hashedMessage{hash: fmt.Sprintf("%x", sha256.Sum256(nil))})
+		return metadata.NewIncomingContext(received, md)
 	}
 	ctx, err := call(sign(adminv1.Admin_Status_FullMethodName, now), g, adminv1.Admin_Status_FullMethodName, &adminv1.StatusRequest{})
 	if err != nil {

@@ -3,7 +3,6 @@ package rpc
 import (
 	"context"
 	"log/slog"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -165,26 +164,5 @@ func TestWriteOutlastsADeadLeader(t *testing.T) {
 	ec2v1.RegisterEC2Server(s, here)
 	if _, err := ec2v1.NewEC2Client(s.Conn()).CreateVpc(t.Context(), &ec2v1.CreateVpcRequest{}); err != nil || here.calls != 1 {
 		t.Errorf("%v after %d calls", err, here.calls)
-	}
-}
-
-// vanishing is a connection that breaks during the call.
-type vanishing struct{ grpc.ClientConnInterface }
-
-func (vanishing) Invoke(context.Context, string, any, any, ...grpc.CallOption) error {
-	return status.Error(codes.Unavailable, "error reading from server: EOF")
-}
-
-// A write that was sent is never sent again. The error tells the client that the
-// outcome is unknown.
-func TestWriteOfUnknownOutcomeIsNotRepeated(t *testing.T) {
-	s := New(Config{
-		Leadership: fixedLeader(false), Logger: slog.New(slog.DiscardHandler),
-		Peer: func(string) (grpc.ClientConnInterface, error) { return vanishing{}, nil },
-	})
-	ec2v1.RegisterEC2Server(s, &created{})
-	_, err := ec2v1.NewEC2Client(s.Conn()).CreateVpc(t.Context(), &ec2v1.CreateVpcRequest{})
-	if status.Code(err) != codes.Unavailable || !strings.Contains(status.Convert(err).Message(), "outcome of the write is unknown") {
-		t.Errorf("error %v", err)
 	}
 }

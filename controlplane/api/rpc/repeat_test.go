@@ -17,65 +17,42 @@ import (
 type breaking struct {
 	grpc.ClientConnInterface
 	after int
-	// earlier is true if the leader runs an older version, which does not announce that it applies each
-	// write only once.
-	earlier bool
 }
 
 func (b *breaking) Invoke(ctx context.Context, method string, args, reply any, opts ...grpc.CallOption) error {
 	err := b.ClientConnInterface.Invoke(ctx, method, args, reply, opts...)
-	for _, o := range opts {
-		if header, ok := o.(grpc.HeaderCallOption); ok && b.earlier {
-			delete(*header.HeaderAddr, headerOnce)
-		}
-	}
 	if b.after--; b.after == -1 {
 		return status.Error(codes.Unavailable, "the connection broke")
 	}
 	return err
 }
 
-// A node retries a forwarded write whose response was lost, but only if the leader applies each write only
-// once. A leader of an older version does not.
+// A node retries a forwarded write whose response was lost, under the same invocation ID.
 func TestForwardedWriteIsRepeated(t *testing.T) {
-	for _, c := range []struct {
-		name  string
-		once  bool
-		calls int
-		code  codes.Code
-	}{
-		{"leader applies writes once", true, 3, codes.OK},
-		{"leader of an older version", false, 2, codes.Unavailable},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			service := &created{}
-			at := New(Config{Leadership: fixedLeader(true), Logger: slog.New(slog.DiscardHandler)})
-			ec2v1.RegisterEC2Server(at, service)
-			conn := &breaking{ClientConnInterface: at.Conn(), after: 1, earlier: !c.once}
-			from := New(Config{
-				Leadership: fixedLeader(false), Logger: slog.New(slog.DiscardHandler),
-				Peer: func(string) (grpc.ClientConnInterface, error) { return conn, nil },
-			})
-			ec2v1.RegisterEC2Server(from, &created{})
-			client := ec2v1.NewEC2Client(from.Conn())
-			if _, err := client.CreateVpc(t.Context(), &ec2v1.CreateVpcRequest{}); err != nil {
-				t.Fatal(err)
-			}
-			_, err := client.CreateVpc(t.Context(), &ec2v1.CreateVpcRequest{})
-			if status.Code(err) != c.code || service.calls != c.calls {
-				t.Errorf("%v after %d calls, want %v after %d", err, service.calls, c.code, c.calls)
-			}
-			if ids := service.invocations; c.once && (ids[0] == "" || ids[0] == ids[1] || ids[1] != ids[2]) {
-				t.Errorf("invocation ids %q: the last two are of one call", ids)
-			}
-		})
+	service := &created{}
+	at := New(Config{Leadership: fixedLeader(true), Logger: slog.New(slog.DiscardHandler)})
+	ec2v1.RegisterEC2Server(at, service)
+	conn := &breaking{ClientConnInterface: at.Conn(), after: 1}
+	from := New(Config{
+		Leadership: fixedLeader(false), Logger: slog.New(slog.DiscardHandler),
+		Peer: func(string) (grpc.ClientConnInterface, error) { return conn, nil },
+	})
+	ec2v1.RegisterEC2Server(from, &created{})
+	client := ec2v1.NewEC2Client(from.Conn())
+	for range 2 {
+		if _, err := client.CreateVpc(t.Context(), &ec2v1.CreateVpcRequest{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if ids := service.invocations; len(ids) != 3 || ids[0] == "" || ids[0] == ids[1] || ids[1] != ids[2] {
+		t.Errorf("got the invocation IDs %q, want three, of which the last two are equal", ids)
 	}
 }
 
 func TestFirstForwardedWriteIsRepeated(t *testing.T) {
 	leader := New(Config{Leadership: fixedLeader(true), Logger: slog.New(slog.DiscardHandler)})
 	ec2v1.RegisterEC2Server(leader, &created{})
-	conn := &breaking{ClientConnInterface: leader.Conn(), earlier: true}
+	conn := &breaking{ClientConnInterface: leader.Conn()}
 	follower := New(Config{
 		Leadership: fixedLeader(false),
 		Logger:     slog.New(slog.DiscardHandler),

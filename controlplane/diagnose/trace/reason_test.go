@@ -22,7 +22,7 @@ import (
 )
 
 // atEdge returns a tracer and a request for an API of an account. The only edge replies with a step of the integration.
-func atEdge(t *testing.T, account string, isOlder bool, step *edgev1.StepResult) (*Tracer, *adminv1.ExplainConnectionRequest) {
+func atEdge(t *testing.T, account string, step *edgev1.StepResult) (*Tracer, *adminv1.ExplainConnectionRequest) {
 	l := newLab(t)
 	vpc := l.VPCWithDNS("10.1.0.0/16")
 	l.Endpoint(vpc, l.Subnet(vpc, "10.1.0.0/24", "us-west-2a").GetSubnetId())
@@ -31,7 +31,6 @@ func atEdge(t *testing.T, account string, isOlder bool, step *edgev1.StepResult)
 	l.Config.Guarded = true
 	step.Name = hopkind.Integration
 	answer := &syncv1.Answer{Message: &syncv1.Answer_Probe{Probe: &edgev1.ProbeResult{
-		StatesReasons:      !isOlder,
 		CertificateMatches: true,
 		Decision:           &edgev1.Decision{Edge: "edge1", ApiId: key.ID, Version: l.View().Index()},
 		Steps:              []*edgev1.StepResult{step},
@@ -42,19 +41,17 @@ func atEdge(t *testing.T, account string, isOlder bool, step *edgev1.StepResult)
 	return tracer, &adminv1.ExplainConnectionRequest{Client: vpc, Target: "https://10.1.0.4/prod/pets"}
 }
 
-func TestOnlyOlderEdgesAreJudgedByTheirSentences(t *testing.T) {
+func TestStepsAreJudgedByTheirReasonsAndNotTheirSentences(t *testing.T) {
 	const sentence = "the integration's mappings fail without the body"
 	for _, row := range []struct {
-		isOlder   bool
 		step      *edgev1.StepResult
 		wantDoubt bool
 	}{
-		{true, &edgev1.StepResult{Detail: sentence}, true},
-		{false, &edgev1.StepResult{Detail: sentence}, false},
-		{false, &edgev1.StepResult{Detail: "nonsense", Reason: hopv1.Reason_REASON_MAPPINGS_FAIL}, true},
+		{&edgev1.StepResult{Detail: sentence}, false},
+		{&edgev1.StepResult{Detail: "nonsense", Reason: hopv1.Reason_REASON_MAPPINGS_FAIL}, true},
 	} {
 		row.step.Outcome = edgev1.StepOutcome_STEP_OUTCOME_UNCHECKED
-		tracer, req := atEdge(t, servicetest.Account, row.isOlder, row.step)
+		tracer, req := atEdge(t, servicetest.Account, row.step)
 		doubts := ok(tracer.Explain(t.Context(), req)).GetDoubts()
 		if slices.ContainsFunc(doubts, func(d *adminv1.Doubt) bool { return d.GetName() == "integration-unchecked" }) != row.wantDoubt {
 			t.Errorf("%+v: got the doubts %v", row, doubts)
@@ -67,7 +64,7 @@ func TestValuesOfAnotherAccountsBackendAreWithheld(t *testing.T) {
 	const unknown = hopv1.Reason(1000)
 	for account, isVisible := range map[string]bool{servicetest.Account: true, "222222222222": false} {
 		step := &edgev1.StepResult{Outcome: edgev1.StepOutcome_STEP_OUTCOME_STOPS, Reason: unknown, Faults: []string{"function f down"}}
-		tracer, req := atEdge(t, account, false, step)
+		tracer, req := atEdge(t, account, step)
 		got := ok(tracer.Explain(t.Context(), req))
 		hops := got.GetPaths()[0].GetHops()
 		last := hops[len(hops)-1]

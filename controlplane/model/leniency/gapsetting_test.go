@@ -122,7 +122,7 @@ var settingExamples = []struct{ kind, text, want string }{
 	{"bucket", entry("settings", "BucketCORS", "a") + entry("settings", "LifecycleConfiguration", "a"), "BucketCors BucketLifecycle"},
 	{"bucket", entry("settings", "BucketOwnershipControls", "a"), "BucketOwnershipControls"},
 	{"bucket", entry("settings", "BucketOwnershipControls", "BucketOwnerEnforced"), ""},
-	{"bucket", entry("settings", "BucketVersioning", "<MfaDelete>Enabled</MfaDelete>"), "MFA Delete"},
+	{"bucket", entry("settings", "BucketVersioning", "<MfaDelete>Enabled</MfaDelete>"), "MFA"},
 	{"bucket", entry("settings", "x-amz-storage-class", "used") + entry("settings", "x-amz-checksum-md5", "used"), "archive checksums"},
 	{"bucket", entry("settings", "x-amz-checksum-type", "used"), "ChecksumAlgorithm"},
 	{"bucket", entry("settings", "x-amz-server-side-encryption", "used"), "SSE-KMS"},

@@ -138,7 +138,7 @@ func (f supervisorFunc) Call(context.Context, string, string, any, any) error { 
 
 // If the reset fails after the supervisor has given up a fault, nothing ends that fault.
 func TestResetDeletesFaultsBeforeTheirLeases(t *testing.T) {
-	for failures, wantsError := range []bool{false, false, true} {
+	for failures, wantsError := range []bool{false, true} {
 		l := newLab(t)
 		ok(l.SetDnsFault(l.Ctx(), &adminv1.SetDnsFaultRequest{Kind: "dns-down"}))
 		var seen []string

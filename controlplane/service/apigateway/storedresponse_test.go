@@ -220,23 +220,6 @@ func TestKeptAnswersAndClocks(t *testing.T) {
 	})
 }
 
-// Responses stored by a leader of an earlier version are also found.
-func TestAnswersOfEarlierVersions(t *testing.T) {
-	a := newAttempts(t)
-	req := &apigatewayv1.CreateRestApiRequest{Name: new("once")}
-	made, _, err := try(a, "1", a.api.CreateRestApi, req)
-	servicetest.Must(t, made, err)
-	for r := range a.cluster.Store.View().List(statev1.Type_TYPE_TOKEN, "", "", "call/") {
-		earlier := proto.CloneOf(r)
-		span := a.now.Add(-5*time.Minute).Unix() / 120
-		earlier.Key.Id = fmt.Sprintf("invocation/%012d/%s", span, strings.TrimPrefix(r.GetKey().GetId(), "call/"))
-		a.cluster.Apply(&statev1.Txn{Puts: []*statev1.Record{earlier}, Deletes: []*statev1.Key{r.GetKey()}})
-	}
-	if again, _, err := try(a, "1", a.api.CreateRestApi, req); servicetest.Must(t, again, err).GetId() != made.GetId() {
-		t.Error("the repeated create took effect again")
-	}
-}
-
 // A write may be repeated at a leader of another release, which must find the response under the same key.
 func TestResponseKeyIsStable(t *testing.T) {
 	a := newAttempts(t)

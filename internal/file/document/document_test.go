@@ -26,7 +26,7 @@ func TestParse(t *testing.T) {
 		"json":                   {`{"a": [1, 2.5, "x\u00e9", null, true, {}], "b": {"c": []}}`, `{"a":[1,2.5,"xé",null,true,{}],"b":{"c":[]}}`},
 		"json with tabs, CRLF":   {"{\r\n\t\"a\":\t1\r\n}\r\n", `{"a":1}`},
 		"json with a mark":       {"\xef\xbb\xbf{\"a\": 1}", `{"a":1}`},
-		"utf-16":                 {"a\x00:\x00 \x001\x00", `{"a":1}`},
+		"utf-16":                 {"\xff\xfea\x00:\x00 \x001\x00", `{"a":1}`},
 		"yaml":                   {"a: 1\nb:\n- x\n- y: 2\n  z: ~\n", `{"a":1,"b":["x",{"y":2,"z":null}]}`},
 		"yaml, CRLF":             {"a: 1\r\nb: |\r\n  text\r\n", `{"a":1,"b":"text\n"}`},
 		"flow":                   {"{a: 1, b: [x, 'y']}", `{"a":1,"b":["x","y"]}`},

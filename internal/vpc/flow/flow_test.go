@@ -162,22 +162,6 @@ func TestReportIsRepeated(t *testing.T) {
 	})
 }
 
-func TestOldNodeStopsNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n, r, _ := start(t)
-		n.setError(status.Error(codes.Unimplemented, "unknown method"))
-		for range 50 {
-			if err := r.Open(t.Context(), database, true).Await(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-			time.Sleep(time.Second)
-		}
-		if reports := n.setError(nil); reports != 1 {
-			t.Errorf("the node got %d reports, want 1", reports)
-		}
-	})
-}
-
 func TestOutageSilencesGuardedConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, r, _ := start(t)
