@@ -32,7 +32,12 @@ func (s *server) ensureDefaults(ctx context.Context, c service.Caller) error {
 	if s.cfg.LoadsExisting() || s.cfg.Cluster.StaleView().Get(marker) != nil {
 		return nil
 	}
-	_, err := service.Commit(ctx, s.cfg, func(v *state.View) (*statev1.Txn, error) {
+	done, err := s.awaitTurn(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
+	_, err = service.Commit(ctx, s.cfg, func(v *state.View) (*statev1.Txn, error) {
 		if v.Get(marker) != nil {
 			return nil, nil
 		}
