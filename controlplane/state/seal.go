@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	lambdav1 "github.com/posternhq/postern/proto/postern/lambda/v1"
+	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
 	s3v1 "github.com/posternhq/postern/proto/postern/s3/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -82,7 +83,7 @@ func Seal(keys Keyring, txn *statev1.Txn) (*statev1.Txn, error) {
 			return nil, fmt.Errorf("%w: %v: %w", ErrMalformed, key, err)
 		}
 		keyID, box := keys.Seal(plain, tableKeyOf(key).sealLabel())
-		stored := contentHashesOnly(r)
+		stored := readablePart(r)
 		stored.Key = r.GetKey()
 		stored.Sealed = &statev1.Sealed{KeyId: keyID, Box: box}
 		sealed.Puts = append(sealed.Puts, stored)
@@ -90,10 +91,10 @@ func Seal(keys Keyring, txn *statev1.Txn) (*statev1.Txn, error) {
 	return sealed, nil
 }
 
-// contentHashesOnly returns the part of a record that stays unencrypted: the hashes of the files that it refers
-// to, such as an S3 object's content or a function's code. With these hashes readable, a backup can be
-// saved, checked and restored without the encryption key.
-func contentHashesOnly(r *statev1.Record) *statev1.Record {
+// readablePart returns the part of a record that stays unencrypted: the hashes of the files that it refers to, such as an S3
+// object's content or a function's code, and whether a fault is held. With this part, a backup can be saved, checked and restored
+// without the encryption key.
+func readablePart(r *statev1.Record) *statev1.Record {
 	part := &statev1.Record{}
 	switch v := r.GetValue().(type) {
 	case *statev1.Record_Object:
@@ -108,6 +109,10 @@ func contentHashesOnly(r *statev1.Record) *statev1.Record {
 		part.Value = &statev1.Record_Function{Function: functionHashesOnly(v.Function)}
 	case *statev1.Record_LayerVersion:
 		part.Value = &statev1.Record_LayerVersion{LayerVersion: &lambdav1.LayerVersion{Content: v.LayerVersion.GetContent()}}
+	case *statev1.Record_Outage:
+		part.Value = &statev1.Record_Outage{Outage: &outagev1.StoredOutage{IsHeld: v.Outage.GetIsHeld()}}
+	case *statev1.Record_DnsFault:
+		part.Value = &statev1.Record_DnsFault{DnsFault: &statev1.DnsFault{IsHeld: v.DnsFault.GetIsHeld()}}
 	}
 	return part
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/pki"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
+	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -147,5 +148,23 @@ func TestSealKeepsAllFields(t *testing.T) {
 	}
 	if got := sealed(t, newKeyring(t), txn)[0]; !proto.Equal(got, txn) {
 		t.Errorf("got %v, want %v", got, txn)
+	}
+}
+
+func TestRestoreWithoutKeysOmitsHeldFaults(t *testing.T) {
+	outage := func(id string, isHeld bool) *statev1.Record {
+		stored := &outagev1.StoredOutage{Outage: &outagev1.Outage{Fault: secret}, IsHeld: isHeld}
+		return state.NewRecord(state.Key{Type: statev1.Type_TYPE_OUTAGE, ID: id}, stored)
+	}
+	held := state.NewRecord(state.Key{Type: statev1.Type_TYPE_DNS_FAULT, ID: "held"}, &statev1.DnsFault{Name: secret, IsHeld: true})
+	backup := state.New()
+	backup.Apply(3, sealed(t, newKeyring(t), &statev1.Txn{Puts: []*statev1.Record{outage("held", true), outage("lasting", false), held}}))
+	restored, err := backup.View().WithUnknownLeases(0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	left := slices.Concat(slices.Collect(restored.All(statev1.Type_TYPE_OUTAGE)), slices.Collect(restored.All(statev1.Type_TYPE_DNS_FAULT)))
+	if len(left) != 1 || left[0].GetKey().GetId() != "lasting" || revealsSecret(backup.View()) {
+		t.Errorf("got the faults %v, want only the lasting one, still encrypted", left)
 	}
 }
