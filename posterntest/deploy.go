@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
@@ -18,6 +19,8 @@ import (
 const (
 	deployRegion = "us-west-2"
 	deployStage  = "test"
+	// deleteTimeout limits the clean-up of a test that has left the cluster without a leader.
+	deleteTimeout = 10 * time.Second
 	// openPolicy allows every caller that reaches a private API.
 	openPolicy = `{"Version": "2012-10-17", "Statement": [
 		{"Effect": "Allow", "Principal": "*", "Action": "execute-api:Invoke", "Resource": "execute-api:/*"}]}`
@@ -35,6 +38,10 @@ type API struct {
 	Account string
 }
 
+func (a API) inAccount(ctx context.Context) context.Context {
+	return metadata.AppendToOutgoingContext(ctx, envelope.Account, a.Account, envelope.Region, deployRegion)
+}
+
 // Deploy imports an OpenAPI definition in JSON or YAML as a public API, and deploys the API to the stage test. The API is
 // in a fresh account, in the region us-west-2. Deploy returns when the API serves requests, and ends the test on an error.
 func (c *Cluster) Deploy(t testing.TB, definition string) API {
@@ -44,6 +51,7 @@ func (c *Cluster) Deploy(t testing.TB, definition string) API {
 
 // DeployPrivate is like Deploy, but creates a private API, and a VPC endpoint with private DNS in the account's default VPC.
 // If the definition has no x-amazon-apigateway-policy, the API gets a resource policy that allows all callers.
+// The endpoint and the VPC are deleted when the test ends, because a cluster has addresses for only 254 VPCs.
 func (c *Cluster) DeployPrivate(t testing.TB, definition string) API {
 	t.Helper()
 	return c.mustDeploy(t, definition, true)
@@ -52,6 +60,14 @@ func (c *Cluster) DeployPrivate(t testing.TB, definition string) API {
 func (c *Cluster) mustDeploy(t testing.TB, definition string, isPrivate bool) API {
 	t.Helper()
 	api, err := c.deploy(t.Context(), definition, isPrivate)
+	if isPrivate && err == nil {
+		t.Cleanup(func() {
+			// The test may have stopped the nodes, so an error does not fail it.
+			if err := c.deleteVPC(api); err != nil && !c.isClosed.Load() {
+				t.Logf("delete the VPC %s: %s", api.VPC, status.Convert(err).Message())
+			}
+		})
+	}
 	if err != nil {
 		t.Fatalf("deploy the API: %s", status.Convert(err).Message())
 	}
@@ -60,7 +76,7 @@ func (c *Cluster) mustDeploy(t testing.TB, definition string, isPrivate bool) AP
 
 func (c *Cluster) deploy(ctx context.Context, definition string, isPrivate bool) (API, error) {
 	api := API{VPC: "internet", Account: c.Account()}
-	inAccount := metadata.AppendToOutgoingContext(ctx, envelope.Account, api.Account, envelope.Region, deployRegion)
+	inAccount := api.inAccount(ctx)
 	gateway := apigatewayv1.NewApiGatewayClient(c.conn)
 	request := &apigatewayv1.ImportRestApiRequest{Body: []byte(definition)}
 	if isPrivate {
@@ -109,4 +125,44 @@ func (c *Cluster) createEndpoint(ctx context.Context) (vpc string, err error) {
 	}
 	_, err = ec2.CreateVpcEndpoint(ctx, request)
 	return request.GetVpcId(), err
+}
+
+// deleteVPC deletes the VPC of a private API, after its endpoints, its subnets and its attachment to the internet.
+func (c *Cluster) deleteVPC(api API) error {
+	ctx, cancel := context.WithTimeout(api.inAccount(context.Background()), deleteTimeout)
+	defer cancel()
+	ec2 := ec2v1.NewEC2Client(c.conn)
+	inVPC := []*ec2v1.Filter{{Name: new("vpc-id"), Values: []string{api.VPC}}}
+	endpoints, err := ec2.DescribeVpcEndpoints(ctx, &ec2v1.DescribeVpcEndpointsRequest{Filters: inVPC})
+	if err != nil {
+		return err
+	}
+	for _, endpoint := range endpoints.GetVpcEndpoints() {
+		request := &ec2v1.DeleteVpcEndpointsRequest{VpcEndpointIds: []string{endpoint.GetVpcEndpointId()}}
+		if _, err := ec2.DeleteVpcEndpoints(ctx, request); err != nil {
+			return err
+		}
+	}
+	subnets, err := ec2.DescribeSubnets(ctx, &ec2v1.DescribeSubnetsRequest{Filters: inVPC})
+	if err != nil {
+		return err
+	}
+	for _, subnet := range subnets.GetSubnets() {
+		if _, err := ec2.DeleteSubnet(ctx, &ec2v1.DeleteSubnetRequest{SubnetId: subnet.SubnetId}); err != nil {
+			return err
+		}
+	}
+	attached := []*ec2v1.Filter{{Name: new("attachment.vpc-id"), Values: []string{api.VPC}}}
+	gateways, err := ec2.DescribeInternetGateways(ctx, &ec2v1.DescribeInternetGatewaysRequest{Filters: attached})
+	if err != nil {
+		return err
+	}
+	for _, gateway := range gateways.GetInternetGateways() {
+		request := &ec2v1.DetachInternetGatewayRequest{InternetGatewayId: gateway.InternetGatewayId, VpcId: &api.VPC}
+		if _, err := ec2.DetachInternetGateway(ctx, request); err != nil {
+			return err
+		}
+	}
+	_, err = ec2.DeleteVpc(ctx, &ec2v1.DeleteVpcRequest{VpcId: &api.VPC})
+	return err
 }

@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -156,4 +157,18 @@ func TestNameMeansTheUsersAPI(t *testing.T) {
 		t.Fatalf("creating the load's API: %s", response.Status)
 	}
 	s.checkStatuses(t, "api shop status 503 first 1", 503, 200)
+}
+
+func TestPrivateAPIsOutnumberTheVPCs(t *testing.T) {
+	cluster := posterntest.Start(t)
+	const definition = `{"openapi": "3.0.1", "info": {"title": "a"}, "paths": {"/": {"get": {"x-amazon-apigateway-integration": {"type": "mock"}}}}}`
+	var workers sync.WaitGroup
+	for range 30 {
+		workers.Go(func() {
+			for range 10 {
+				t.Run("test", func(t *testing.T) { cluster.DeployPrivate(t, definition) })
+			}
+		})
+	}
+	workers.Wait()
 }
