@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -85,6 +86,10 @@ func (a *server) ensureInVPC(ctx context.Context, req *adminv1.EnsureClientReque
 		return nil, fmt.Errorf("network of %s: %w", req.GetVpc(), err)
 	}
 	resolver := network.Masked().Addr().Next().Next()
+	var standby *adminv1.StandbyClient
+	if !req.GetLambda() {
+		standby = standbyOf(seen, client, index)
+	}
 	return a.withNetwork(ctx, seen, &adminv1.EnsureClientResponse{
 		NetworkInterfaceId: eni.GetNetworkInterfaceId(),
 		Address:            address.String(),
@@ -94,7 +99,29 @@ func (a *server) ensureInVPC(ctx context.Context, req *adminv1.EnsureClientReque
 		Vpc:                vpc.GetVpc().GetVpcId(),
 		InstanceId:         client.Instance,
 		InboundResolvers:   inboundResolversInVPC(seen, client),
+		Standby:            standby,
 	}), nil
+}
+
+// standbyOf returns the standby client that can take the place of a client, or nil. index is the version that has the client.
+func standbyOf(v *state.View, client lookup.Client, index uint64) *adminv1.StandbyClient {
+	standby := client.OrStandby(v).Interface
+	address, err := netip.ParseAddr(standby.GetPrivateIpAddress())
+	if err != nil || standby.GetNetworkInterfaceId() != "" || client.Instance != "" {
+		return nil
+	}
+	created := func(t statev1.Type, id string) uint64 {
+		key := state.KeyOf(client.VPC.GetKey())
+		key.Type = t
+		key.ID += "/" + id
+		return v.Get(key).GetCreateIndex()
+	}
+	return &adminv1.StandbyClient{
+		Address:     address.String(),
+		BindAddress: netx.ToLoopback(octet(v, client.VPC.GetVpc()), address).String(),
+		SubnetIndex: created(statev1.Type_TYPE_SUBNET, standby.GetSubnetId()),
+		ClientIndex: cmp.Or(created(statev1.Type_TYPE_NETWORK_INTERFACE, client.Interface.GetNetworkInterfaceId()), index),
+	}
 }
 
 // ensure commits the Txn that build returns. If the client allows a stale read, ensure does not contact the

@@ -3,6 +3,7 @@ package vpcclient
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -26,13 +27,18 @@ type Edges struct {
 	mu sync.Mutex
 	// awaited is the newest version that Await has waited for.
 	awaited uint64
-	// late contains the IDs of the edges that missed the last wait. They are not waited for again until
+	// late holds the versions of the edges that missed the last wait, by their IDs. They are not waited for again until
 	// they have caught up.
-	late map[string]bool
+	late map[string]uint64
 }
 
 // Await waits until the healthy edges have the given version. Version 0 means the newest version.
 func (e *Edges) Await(ctx context.Context, admin adminv1.AdminClient, version uint64) error {
+	return e.await(ctx, admin, version, func(uint64) bool { return false })
+}
+
+// await is like Await, but gives the whole edgeTimeout to an edge whose version isTooOld.
+func (e *Edges) await(ctx context.Context, admin adminv1.AdminClient, version uint64, isTooOld func(uint64) bool) error {
 	e.mu.Lock()
 	awaited, late := e.awaited, e.late
 	e.mu.Unlock()
@@ -40,15 +46,16 @@ func (e *Edges) Await(ctx context.Context, admin adminv1.AdminClient, version ui
 		return nil
 	}
 	worthWaiting := func(p *adminv1.Place) bool {
-		return p.GetState() != "unreachable" && !(late[p.GetId()] && p.GetVersion() < awaited)
+		_, wasLate := late[p.GetId()]
+		return p.GetState() != "unreachable" && !(wasLate && p.GetVersion() < awaited)
 	}
-	last, err := watchVersionProgress(ctx, admin, version, worthWaiting)
+	last, err := watchVersionProgress(ctx, admin, version, worthWaiting, isTooOld)
 	if err != nil {
 		return fmt.Errorf("wait for the edges: %w", err)
 	}
-	missed := map[string]bool{}
+	missed := map[string]uint64{}
 	for _, p := range last.GetBlocking() {
-		missed[p.GetId()] = true
+		missed[p.GetId()] = p.GetVersion()
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -59,10 +66,17 @@ func (e *Edges) Await(ctx context.Context, admin adminv1.AdminClient, version ui
 	return nil
 }
 
+// anyLate reports whether the version of an edge that has missed the last wait matches.
+func (e *Edges) anyLate(matches func(version uint64) bool) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return slices.ContainsFunc(slices.Collect(maps.Values(e.late)), matches)
+}
+
 // watchVersionProgress reads the progress of a version until no edge without the version is worth waiting for, or until
 // the time is up. It returns the last progress report, which is nil if the control plane sent none in time.
 func watchVersionProgress(
-	ctx context.Context, admin adminv1.AdminClient, version uint64, worthWaiting func(*adminv1.Place) bool,
+	ctx context.Context, admin adminv1.AdminClient, version uint64, worthWaiting func(*adminv1.Place) bool, isTooOld func(uint64) bool,
 ) (last *adminv1.WaitResponse, err error) {
 	waiting, giveUp := context.WithCancel(ctx)
 	defer giveUp()
@@ -79,7 +93,8 @@ func watchVersionProgress(
 		if last.GetDone() || !slices.ContainsFunc(last.GetBlocking(), worthWaiting) {
 			return last, nil
 		}
-		if !arrived && len(last.GetBlocking()) < int(last.GetTotal()) {
+		needsTime := func(p *adminv1.Place) bool { return worthWaiting(p) && isTooOld(p.GetVersion()) }
+		if !arrived && len(last.GetBlocking()) < int(last.GetTotal()) && !slices.ContainsFunc(last.GetBlocking(), needsTime) {
 			arrived = true
 			timer.Reset(edgeGrace)
 		}

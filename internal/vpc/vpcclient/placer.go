@@ -61,7 +61,7 @@ func (p *Placer) Place(ctx context.Context, w Where) (Placement, error) {
 		return place, err
 	}
 	if answer.GetNetworkInterfaceId() != "" && !known {
-		if err := p.edges.Await(ctx, p.Admin, answer.GetIndex()); err != nil {
+		if err := p.introduce(ctx, answer); err != nil {
 			return Placement{}, err
 		}
 	}
@@ -140,4 +140,21 @@ func mappingsOf(answer *adminv1.EnsureClientResponse, w Where) ([]Mapping, error
 // Stale returns a context for calls that a node answers from its local state, without a leader.
 func Stale(ctx context.Context) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, "x-postern-consistency", "stale")
+}
+
+// introduce waits until the edges know a client. If an edge is late or cut off, and knows only the standby client, introduce gives
+// that client's addresses to the response, because the edge would hold the connections of a client that it does not know.
+func (p *Placer) introduce(ctx context.Context, client *adminv1.EnsureClientResponse) error {
+	standby := client.GetStandby()
+	knowsOnlyStandby := func(version uint64) bool {
+		return standby.GetSubnetIndex() <= version && version < standby.GetClientIndex()
+	}
+	if err := p.edges.await(ctx, p.Admin, client.GetIndex(), knowsOnlyStandby); err != nil {
+		return err
+	}
+	if p.edges.anyLate(knowsOnlyStandby) {
+		client.Address = standby.GetAddress()
+		client.BindAddress = standby.GetBindAddress()
+	}
+	return nil
 }

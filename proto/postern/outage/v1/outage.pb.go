@@ -24,7 +24,7 @@ const (
 )
 
 // Outage takes down or degrades a part of the simulated cloud. Exactly one of the fields zone, region, interfaces,
-// link, function and api is set. A fault of the kind `calls` has only its text and began_at.
+// link, function, api, backend and server is set. A fault of the kind `calls` has only its text and began_at.
 type Outage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The fault in the syntax of `postern fault add`, such as "zone us-west-2a down".
@@ -43,6 +43,11 @@ type Outage struct {
 	// If set, the outage of an API affects only some requests. The field stage is then "/", which is no stage's name, so
 	// that releases before 1.8.0 affect no request.
 	Selector *Selector `protobuf:"bytes,16,opt,name=selector,proto3" json:"selector,omitempty"`
+	// The HOST:PORT in the URI of an integration.
+	Backend string `protobuf:"bytes,17,opt,name=backend,proto3" json:"backend,omitempty"`
+	// The private name of a program under `vpc exec --name`, and one of its ports, or 0 for all.
+	Server     string `protobuf:"bytes,18,opt,name=server,proto3" json:"server,omitempty"`
+	ServerPort uint32 `protobuf:"varint,19,opt,name=server_port,json=serverPort,proto3" json:"server_port,omitempty"`
 	// The share of the requests that are affected, above 0 and at most 1.
 	Share float64 `protobuf:"fixed64,10,opt,name=share,proto3" json:"share,omitempty"`
 	// If set, only this many requests are affected. The share is then 0, so that releases before 1.6.0 affect no request.
@@ -50,9 +55,12 @@ type Outage struct {
 	// As in StoredOutage. Releases before 1.6.0 have stored 0.
 	BeganAt int64 `protobuf:"varint,15,opt,name=began_at,json=beganAt,proto3" json:"began_at,omitempty"`
 	// An affected request is delayed if delay is set, and gets the status if that is set. Otherwise it gets no response.
-	DelayNanos    int64  `protobuf:"varint,11,opt,name=delay_nanos,json=delayNanos,proto3" json:"delay_nanos,omitempty"`
-	JitterNanos   int64  `protobuf:"varint,12,opt,name=jitter_nanos,json=jitterNanos,proto3" json:"jitter_nanos,omitempty"`
-	Status        uint32 `protobuf:"varint,13,opt,name=status,proto3" json:"status,omitempty"`
+	DelayNanos  int64  `protobuf:"varint,11,opt,name=delay_nanos,json=delayNanos,proto3" json:"delay_nanos,omitempty"`
+	JitterNanos int64  `protobuf:"varint,12,opt,name=jitter_nanos,json=jitterNanos,proto3" json:"jitter_nanos,omitempty"`
+	Status      uint32 `protobuf:"varint,13,opt,name=status,proto3" json:"status,omitempty"`
+	// If set, the connection of an affected request breaks. The field share is then 0 and first is -1, so that release 1.8.0
+	// affects no request, and does not take the outage for a fault of the kind `calls`.
+	Break         *Break `protobuf:"bytes,20,opt,name=break,proto3" json:"break,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -150,6 +158,27 @@ func (x *Outage) GetSelector() *Selector {
 	return nil
 }
 
+func (x *Outage) GetBackend() string {
+	if x != nil {
+		return x.Backend
+	}
+	return ""
+}
+
+func (x *Outage) GetServer() string {
+	if x != nil {
+		return x.Server
+	}
+	return ""
+}
+
+func (x *Outage) GetServerPort() uint32 {
+	if x != nil {
+		return x.ServerPort
+	}
+	return 0
+}
+
 func (x *Outage) GetShare() float64 {
 	if x != nil {
 		return x.Share
@@ -192,6 +221,85 @@ func (x *Outage) GetStatus() uint32 {
 	return 0
 }
 
+func (x *Outage) GetBreak() *Break {
+	if x != nil {
+		return x.Break
+	}
+	return nil
+}
+
+// Break says when the connection of a request breaks, and which requests are affected.
+type Break struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Whether the target handles the request before the connection breaks.
+	IsHandled bool `protobuf:"varint,1,opt,name=is_handled,json=isHandled,proto3" json:"is_handled,omitempty"`
+	// How many bytes of the response's body arrive. If it is 0, not even the head arrives.
+	Bytes int64 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// As in Outage.
+	Share         float64 `protobuf:"fixed64,3,opt,name=share,proto3" json:"share,omitempty"`
+	First         int64   `protobuf:"varint,4,opt,name=first,proto3" json:"first,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Break) Reset() {
+	*x = Break{}
+	mi := &file_postern_outage_v1_outage_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Break) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Break) ProtoMessage() {}
+
+func (x *Break) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_outage_v1_outage_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Break.ProtoReflect.Descriptor instead.
+func (*Break) Descriptor() ([]byte, []int) {
+	return file_postern_outage_v1_outage_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Break) GetIsHandled() bool {
+	if x != nil {
+		return x.IsHandled
+	}
+	return false
+}
+
+func (x *Break) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *Break) GetShare() float64 {
+	if x != nil {
+		return x.Share
+	}
+	return 0
+}
+
+func (x *Break) GetFirst() int64 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
 // Selector selects the requests to an API that match all of its non-empty fields.
 type Selector struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -208,7 +316,7 @@ type Selector struct {
 
 func (x *Selector) Reset() {
 	*x = Selector{}
-	mi := &file_postern_outage_v1_outage_proto_msgTypes[1]
+	mi := &file_postern_outage_v1_outage_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -220,7 +328,7 @@ func (x *Selector) String() string {
 func (*Selector) ProtoMessage() {}
 
 func (x *Selector) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_outage_v1_outage_proto_msgTypes[1]
+	mi := &file_postern_outage_v1_outage_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -233,7 +341,7 @@ func (x *Selector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Selector.ProtoReflect.Descriptor instead.
 func (*Selector) Descriptor() ([]byte, []int) {
-	return file_postern_outage_v1_outage_proto_rawDescGZIP(), []int{1}
+	return file_postern_outage_v1_outage_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Selector) GetStage() string {
@@ -281,7 +389,7 @@ type Outages struct {
 
 func (x *Outages) Reset() {
 	*x = Outages{}
-	mi := &file_postern_outage_v1_outage_proto_msgTypes[2]
+	mi := &file_postern_outage_v1_outage_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -293,7 +401,7 @@ func (x *Outages) String() string {
 func (*Outages) ProtoMessage() {}
 
 func (x *Outages) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_outage_v1_outage_proto_msgTypes[2]
+	mi := &file_postern_outage_v1_outage_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -306,7 +414,7 @@ func (x *Outages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outages.ProtoReflect.Descriptor instead.
 func (*Outages) Descriptor() ([]byte, []int) {
-	return file_postern_outage_v1_outage_proto_rawDescGZIP(), []int{2}
+	return file_postern_outage_v1_outage_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Outages) GetOutages() []*Outage {
@@ -337,7 +445,7 @@ type StoredOutage struct {
 
 func (x *StoredOutage) Reset() {
 	*x = StoredOutage{}
-	mi := &file_postern_outage_v1_outage_proto_msgTypes[3]
+	mi := &file_postern_outage_v1_outage_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -349,7 +457,7 @@ func (x *StoredOutage) String() string {
 func (*StoredOutage) ProtoMessage() {}
 
 func (x *StoredOutage) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_outage_v1_outage_proto_msgTypes[3]
+	mi := &file_postern_outage_v1_outage_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -362,7 +470,7 @@ func (x *StoredOutage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredOutage.ProtoReflect.Descriptor instead.
 func (*StoredOutage) Descriptor() ([]byte, []int) {
-	return file_postern_outage_v1_outage_proto_rawDescGZIP(), []int{3}
+	return file_postern_outage_v1_outage_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *StoredOutage) GetOutage() *Outage {
@@ -429,7 +537,7 @@ type Hits struct {
 
 func (x *Hits) Reset() {
 	*x = Hits{}
-	mi := &file_postern_outage_v1_outage_proto_msgTypes[4]
+	mi := &file_postern_outage_v1_outage_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -441,7 +549,7 @@ func (x *Hits) String() string {
 func (*Hits) ProtoMessage() {}
 
 func (x *Hits) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_outage_v1_outage_proto_msgTypes[4]
+	mi := &file_postern_outage_v1_outage_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -454,7 +562,7 @@ func (x *Hits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hits.ProtoReflect.Descriptor instead.
 func (*Hits) Descriptor() ([]byte, []int) {
-	return file_postern_outage_v1_outage_proto_rawDescGZIP(), []int{4}
+	return file_postern_outage_v1_outage_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Hits) GetByKey() map[string]int64 {
@@ -482,7 +590,7 @@ var File_postern_outage_v1_outage_proto protoreflect.FileDescriptor
 
 const file_postern_outage_v1_outage_proto_rawDesc = "" +
 	"\n" +
-	"\x1epostern/outage/v1/outage.proto\x12\x11postern.outage.v1\"\x9e\x03\n" +
+	"\x1epostern/outage/v1/outage.proto\x12\x11postern.outage.v1\"\xa1\x04\n" +
 	"\x06Outage\x12\x14\n" +
 	"\x05fault\x18\x01 \x01(\tR\x05fault\x12\x12\n" +
 	"\x04zone\x18\x02 \x01(\tR\x04zone\x12\x16\n" +
@@ -494,7 +602,11 @@ const file_postern_outage_v1_outage_proto_rawDesc = "" +
 	"\bfunction\x18\x06 \x01(\tR\bfunction\x12\x10\n" +
 	"\x03api\x18\a \x01(\tR\x03api\x12\x14\n" +
 	"\x05stage\x18\b \x01(\tR\x05stage\x127\n" +
-	"\bselector\x18\x10 \x01(\v2\x1b.postern.outage.v1.SelectorR\bselector\x12\x14\n" +
+	"\bselector\x18\x10 \x01(\v2\x1b.postern.outage.v1.SelectorR\bselector\x12\x18\n" +
+	"\abackend\x18\x11 \x01(\tR\abackend\x12\x16\n" +
+	"\x06server\x18\x12 \x01(\tR\x06server\x12\x1f\n" +
+	"\vserver_port\x18\x13 \x01(\rR\n" +
+	"serverPort\x12\x14\n" +
 	"\x05share\x18\n" +
 	" \x01(\x01R\x05share\x12\x14\n" +
 	"\x05first\x18\x0e \x01(\x03R\x05first\x12\x19\n" +
@@ -502,7 +614,14 @@ const file_postern_outage_v1_outage_proto_rawDesc = "" +
 	"\vdelay_nanos\x18\v \x01(\x03R\n" +
 	"delayNanos\x12!\n" +
 	"\fjitter_nanos\x18\f \x01(\x03R\vjitterNanos\x12\x16\n" +
-	"\x06status\x18\r \x01(\rR\x06status\"\x90\x01\n" +
+	"\x06status\x18\r \x01(\rR\x06status\x12.\n" +
+	"\x05break\x18\x14 \x01(\v2\x18.postern.outage.v1.BreakR\x05break\"h\n" +
+	"\x05Break\x12\x1d\n" +
+	"\n" +
+	"is_handled\x18\x01 \x01(\bR\tisHandled\x12\x14\n" +
+	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\x12\x14\n" +
+	"\x05share\x18\x03 \x01(\x01R\x05share\x12\x14\n" +
+	"\x05first\x18\x04 \x01(\x03R\x05first\"\x90\x01\n" +
 	"\bSelector\x12\x14\n" +
 	"\x05stage\x18\x01 \x01(\tR\x05stage\x12\x16\n" +
 	"\x06method\x18\x02 \x01(\tR\x06method\x12\x12\n" +
@@ -541,25 +660,27 @@ func file_postern_outage_v1_outage_proto_rawDescGZIP() []byte {
 	return file_postern_outage_v1_outage_proto_rawDescData
 }
 
-var file_postern_outage_v1_outage_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_postern_outage_v1_outage_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_postern_outage_v1_outage_proto_goTypes = []any{
 	(*Outage)(nil),       // 0: postern.outage.v1.Outage
-	(*Selector)(nil),     // 1: postern.outage.v1.Selector
-	(*Outages)(nil),      // 2: postern.outage.v1.Outages
-	(*StoredOutage)(nil), // 3: postern.outage.v1.StoredOutage
-	(*Hits)(nil),         // 4: postern.outage.v1.Hits
-	nil,                  // 5: postern.outage.v1.Hits.ByKeyEntry
+	(*Break)(nil),        // 1: postern.outage.v1.Break
+	(*Selector)(nil),     // 2: postern.outage.v1.Selector
+	(*Outages)(nil),      // 3: postern.outage.v1.Outages
+	(*StoredOutage)(nil), // 4: postern.outage.v1.StoredOutage
+	(*Hits)(nil),         // 5: postern.outage.v1.Hits
+	nil,                  // 6: postern.outage.v1.Hits.ByKeyEntry
 }
 var file_postern_outage_v1_outage_proto_depIdxs = []int32{
-	1, // 0: postern.outage.v1.Outage.selector:type_name -> postern.outage.v1.Selector
-	0, // 1: postern.outage.v1.Outages.outages:type_name -> postern.outage.v1.Outage
-	0, // 2: postern.outage.v1.StoredOutage.outage:type_name -> postern.outage.v1.Outage
-	5, // 3: postern.outage.v1.Hits.by_key:type_name -> postern.outage.v1.Hits.ByKeyEntry
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	2, // 0: postern.outage.v1.Outage.selector:type_name -> postern.outage.v1.Selector
+	1, // 1: postern.outage.v1.Outage.break:type_name -> postern.outage.v1.Break
+	0, // 2: postern.outage.v1.Outages.outages:type_name -> postern.outage.v1.Outage
+	0, // 3: postern.outage.v1.StoredOutage.outage:type_name -> postern.outage.v1.Outage
+	6, // 4: postern.outage.v1.Hits.by_key:type_name -> postern.outage.v1.Hits.ByKeyEntry
+	5, // [5:5] is the sub-list for method output_type
+	5, // [5:5] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_postern_outage_v1_outage_proto_init() }
@@ -573,7 +694,7 @@ func file_postern_outage_v1_outage_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_outage_v1_outage_proto_rawDesc), len(file_postern_outage_v1_outage_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
