@@ -82,7 +82,6 @@ func TestImpossibleActionsFail(t *testing.T) {
 	for want, err := range map[string]error{
 		"cluster up":      cluster.AddFault(ctx, "disk leader hang"),
 		"ns9":             cluster.AddFault(ctx, "dns ns9 down"),
-		"all edges":       cluster.AddFault(ctx, "backend 127.0.0.1:9000 refuse"),
 		"3 nodes":         cluster.StopLeader(ctx),
 		"already stopped": cluster.StopEdge(ctx, "edge1"),
 		"one of edge1":    cluster.StopEdge(ctx, "edge2"),

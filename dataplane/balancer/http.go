@@ -58,9 +58,7 @@ func (s *Server) serveHTTP(ctx context.Context, e *entrance, c client) {
 					}
 				}()
 			}
-			if s.sufferOnArrival(w, arrived) {
-				s.serveRequest(w, arrived)
-			}
+			s.serveUnderOutages(w, arrived)
 			arrived.outcome.completed = true
 		}),
 		BaseContext:       func(net.Listener) context.Context { return ctx },

@@ -185,7 +185,7 @@ func TestRemovedFaultDoesNotAdoptALaterRecord(t *testing.T) {
 }
 
 func TestFaultWithoutAHolderIsReplacedByItself(t *testing.T) {
-	for _, text := range []string{"dns ns1 lag 1s", "backend 127.0.0.1:9 refuse"} {
+	for _, text := range []string{"dns ns1 lag 1s", "dns ns1 lost"} {
 		p := newRecordingParty(t)
 		first := p.hold(text)
 		if _, err := p.addFault(t.Context(), supervision.Wanted{Fault: first.Fault.Fault, ForMS: time.Hour.Milliseconds()}); err != nil {

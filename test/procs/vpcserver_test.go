@@ -26,6 +26,9 @@ import (
 // address. The program responds with its POSTERN_TEST_ANSWER and the request's Host.
 const programAddress = "POSTERN_TEST_ADDRESS"
 
+// programLog is the environment variable that names the file in which the program counts the requests for /large.
+const programLog = "POSTERN_TEST_LOG"
+
 func program(address string) int {
 	go func() {
 		// The test holds the other end of standard input, so the program exits even if its command is killed.
@@ -35,6 +38,10 @@ func program(address string) int {
 	ln, err := net.Listen("tcp", address)
 	if err == nil {
 		err = http.Serve(ln, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/large" {
+				serveLargeBody(w, os.Getenv(programLog))
+				return
+			}
 			fmt.Fprint(w, os.Getenv("POSTERN_TEST_ANSWER"), " ", r.Host)
 		}))
 	}

@@ -3,7 +3,6 @@ package fault
 import (
 	"context"
 	"encoding/json"
-	"os"
 	"strings"
 	"testing"
 
@@ -102,32 +101,6 @@ func TestIsAt(t *testing.T) {
 		if got := c.isAt(state); got != want {
 			t.Errorf("isAt with API %q = %v, want %v", text, got, want)
 		}
-	}
-}
-
-func TestCommandKeepsItsBackendFault(t *testing.T) {
-	postern := onCluster(t)
-	add := strings.Fields("add backend 127.0.0.1:9 status 503")
-	c := addCmd{}
-	c.API = []string{os.Getenv("POSTERN_API")}
-	client, closeConn, err := c.control()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer closeConn()
-	wanted, _ := fault.Parse(strings.Join(add[1:], " "))
-	_, held, err := c.record(t.Context(), &cli.Globals{}, client, wanted)
-	if err != nil {
-		t.Fatal(err)
-	}
-	last, err := held.during(t.Context(), func(context.Context) error {
-		if _, stderr, code := postern(append(add, "--for", "1h")...); code != cli.ExitDid {
-			t.Error(stderr)
-		}
-		return nil
-	})
-	if err != nil || last.EndedBy != "" {
-		t.Errorf("another command has ended the fault: %+v, %v", last, err)
 	}
 }
 

@@ -279,6 +279,8 @@ func (t *trace) followReceiver(p *adminv1.ConnectionPath, leg reach.Leg) error {
 		t.addDoubtAboutPort(p, leg.To, true)
 		return t.followRequest(p, arrivalAt(endpoint, leg.To, leg.Source))
 	}
-	t.addServerResponse(p)
+	if !t.stopAtServer(p, leg.To) {
+		t.addServerResponse(p)
+	}
 	return nil
 }

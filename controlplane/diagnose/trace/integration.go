@@ -43,7 +43,7 @@ func (t *trace) followBackend(p *adminv1.ConnectionPath, run *dryRun) error {
 	case api == nil || !t.scope.MayUse(api):
 		addUnchecked(p, hopkind.Server, "", "only the API's account can follow the request further")
 		return nil
-	case t.stopAtCall(p, "", t.calledAddress(backend)):
+	case t.stopAtBackend(p, backend):
 		return nil
 	case placeholder.OccursIn(backend.GetFunctionArn() + backend.GetCredentials()):
 		addUncheckedHop(p, reach.Hop{

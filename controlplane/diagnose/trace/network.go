@@ -116,7 +116,7 @@ func (t *trace) followInterface(p *adminv1.ConnectionPath, to reach.Interface) e
 // followServer adds to p whether a program receives the request at a network interface. Without a URL, the trace ends
 // where the network ends.
 func (t *trace) followServer(p *adminv1.ConnectionPath, to reach.Interface) {
-	if t.target.url == nil {
+	if t.stopAtServer(p, to) || t.target.url == nil {
 		return
 	}
 	_, hop := reach.Listening(t.view, to, t.target.port)

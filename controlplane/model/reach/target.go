@@ -171,6 +171,15 @@ func Listening(v *state.View, at Interface, port int32) (*edgev1.Socket, Hop) {
 	return nil, hop
 }
 
+// ServerName returns the private name of the server at an interface, or "".
+func ServerName(v *state.View, at Interface) string {
+	k := at.VPC()
+	for r := range v.List(statev1.Type_TYPE_SERVER, k.GetAccount(), k.GetRegion(), k.GetId()+"/"+at.id) {
+		return r.GetServer().GetName()
+	}
+	return ""
+}
+
 // IsStopped reports whether an instance is not running. It returns false for an empty ID.
 func IsStopped(v *state.View, instance string) bool {
 	if instance == "" {
