@@ -251,3 +251,14 @@ method:
 		t.Errorf("%q, want %q", got, want)
 	}
 }
+
+func TestEverySeedEnds(t *testing.T) {
+	for _, kind := range []string{"kill", "pause"} {
+		for seed := range uint64(200) {
+			text := Random{Lasts: 30 * time.Second, Kinds: []string{kind}}.Experiment(seed)
+			if _, problems := experiment.Parse(text); len(problems) > 0 {
+				t.Errorf("%s, seed %d: %v", kind, seed, problems)
+			}
+		}
+	}
+}

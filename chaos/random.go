@@ -2,6 +2,7 @@ package chaos
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -28,6 +29,8 @@ type Random struct {
 const (
 	// faultsPerGroup is the number of consecutive draws between two quiet periods.
 	faultsPerGroup = 5
+	// maxIdleDraws limits the consecutive draws that add no step.
+	maxIdleDraws = 1000
 	// A seed chooses between minKinds and maxKinds kinds.
 	minKinds = 2
 	maxKinds = 5
@@ -88,6 +91,8 @@ type schedule struct {
 
 func (r Random) drawSchedule(d *dice, kinds []faultKind) *schedule {
 	s := &schedule{downUntil: map[string]time.Duration{}}
+	// idleDraws counts the latest draws that have added no step.
+	idleDraws := 0
 	for draws := 0; s.now < r.Lasts; draws++ {
 		steps := kinds[d.IntN(len(kinds))].draw(d)
 		limit := r.Lasts
@@ -100,6 +105,12 @@ func (r Random) drawSchedule(d *dice, kinds []faultKind) *schedule {
 		default:
 			steps[0].delay = s.drawDelay(d)
 		}
+		if idleDraws >= maxIdleDraws {
+			// Every process that this seed can draw is down at every time that it can draw, so wait until all are up.
+			steps[0].delay = slices.Max(slices.Collect(maps.Values(s.downUntil))) - s.paused + time.Second
+		}
+		idleDraws++
+		known := len(s.steps)
 		for _, step := range steps {
 			remaining := limit - s.now - step.delay
 			if remaining < min(minFaultTime, r.Lasts) {
@@ -107,6 +118,9 @@ func (r Random) drawSchedule(d *dice, kinds []faultKind) *schedule {
 			}
 			step.duration = min(step.duration, remaining)
 			s.add(step)
+		}
+		if len(s.steps) > known {
+			idleDraws = 0
 		}
 	}
 	return s
