@@ -107,14 +107,8 @@ func Collect(ctx context.Context, admin adminv1.AdminClient, progress Progress, 
 			request.StandIns = append(request.StandIns, o.StandIn)
 		}
 	}
-	for more := true; more; more = request.GetPageToken() != "" {
-		page, err := admin.Check(ctx, request)
-		if err != nil {
-			return nil, err
-		}
-		r.addPage(page)
-		progress(r.APIs, int(page.GetTotalApis()))
-		request.PageToken = page.GetNextPageToken()
+	if err := ReadPages(ctx, admin, request, progress, r.addPage); err != nil {
+		return nil, err
 	}
 	slices.SortFunc(r.Stages, func(a, b Stage) int { return cmp.Compare(a.Name, b.Name) })
 	r.AddOmissions(omissions)
@@ -303,4 +297,20 @@ func (r *Report) Result() evidence.Result {
 	result.AddLimit("Whether the credentials of a caller are valid, unless a function or an instance signs with its role.")
 	result.AddLimit("Callers on premises, and in networks that are not deployed.")
 	return result
+}
+
+// ReadPages passes each page of a check to add.
+func ReadPages(ctx context.Context, admin adminv1.AdminClient, request *adminv1.CheckRequest, progress Progress, add func(*adminv1.CheckResponse)) error {
+	checked := 0
+	for more := true; more; more = request.GetPageToken() != "" {
+		page, err := admin.Check(ctx, request)
+		if err != nil {
+			return err
+		}
+		add(page)
+		checked += len(page.GetApis())
+		progress(checked, int(page.GetTotalApis()))
+		request.PageToken = page.GetNextPageToken()
+	}
+	return nil
 }

@@ -24,3 +24,12 @@ func PrintFinding(w io.Writer, f projectcheck.Finding) {
 	}
 	Fprintln(w)
 }
+
+// CheckProgress returns a function that reports the progress of a check with several pages.
+func CheckProgress(g *Globals) projectcheck.Progress {
+	return func(checked, total int) {
+		if checked < total {
+			Fprintf(g.Stderr, "Checked %d of %d APIs.\n", checked, total)
+		}
+	}
+}
