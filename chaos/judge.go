@@ -39,6 +39,7 @@ func (o *Observer) Judge(e *experiment.Experiment, journal *runner.Journal, cfg 
 	cfg.IsAnswered = e.IsQuestion && slices.ContainsFunc(summary.Effects, func(e measure.Effect) bool { return len(e.Services) > 0 })
 	if cfg.Program != nil {
 		cfg.Program.MissedSteps = summary.MissedSteps()
+		cfg.Program.UnnoticedSteps = summary.UnnoticedSteps()
 		cfg.Program.UncertainSteps = summary.UncertainSteps(cfg.Program.MayAskNoName(e.Client))
 	}
 	// The figures of an interrupted run, or of a cluster that was failing already, say nothing about the faults.

@@ -159,6 +159,10 @@ func (s *Set) effectOf(f Fault, samples map[string][]calls.Sample, horizon int64
 			if figures.Requests >= MinRequests {
 				figures.Rate = rateIn(w, all, service.Group != calls.Own)
 			}
+			if effect.IsAtClient && figures.Rate != nil {
+				// A program reports one result for all attempts of a request.
+				figures.Rate = new(max(*figures.Rate, s.rateAtEdges(w)))
+			}
 			if effect.IsAtClient && figures.Requests > 0 {
 				// These requests are no sample. They are few if each of them hangs.
 				figures.ErrorPercent = new(100 * float64(figures.Errors) / float64(figures.Requests))

@@ -2,6 +2,7 @@ package measure
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -26,6 +27,19 @@ func (s *Set) AddArrival(edge string, at time.Time) {
 		s.arrivals = map[string][]int64{}
 	}
 	s.arrivals[edge] = append(s.arrivals[edge], s.Offset(at))
+}
+
+// rateAtEdges returns the rate at which the program's calls have reached the edges in a window, or 0.
+func (s *Set) rateAtEdges(w calls.Window) float64 {
+	s.mu.Lock()
+	times := slices.Concat(slices.Collect(maps.Values(s.arrivals))...)
+	s.mu.Unlock()
+	slices.Sort(times)
+	samples := make([]calls.Sample, len(times))
+	for i, at := range times {
+		samples[i].Sent = at
+	}
+	return *cmp.Or(rateIn(w, samples, false), new(0.0))
 }
 
 // LongestUnseenWait returns how long a request in a window may have been waiting by the time now, under a fault that delays
@@ -72,24 +86,30 @@ func failsAsBefore(f Fault, all []calls.Sample) bool {
 	return found && slices.ContainsFunc(all, failedBefore) && !slices.ContainsFunc(all, hasHung)
 }
 
+// resumeTime is how long a paused edge may take after the fault to read the requests that have waited for it.
+const resumeTime = time.Second
+
 // usedOnlyOtherEdges reports whether the program's requests went to edges, but never to the faulty ones. The period before
-// the fault counts too, because a killed edge reports nothing.
+// the fault counts too, because a killed edge reports nothing. A paused edge reports its requests when it resumes, so
+// that period does not count for it: the program may have left that edge before the pause.
 func (s *Set) usedOnlyOtherEdges(f Fault, faulty []string) bool {
 	if len(faulty) == 0 || slices.Contains(faulty, "") {
 		return false
 	}
 	isRelevant := func(at int64) bool { return at >= f.Periods[experiment.PeriodBefore].From && at <= f.During().To }
+	hasMetFault := isRelevant
+	if effectAtEdges(f.starts) == fault.Pause {
+		hasMetFault = func(at int64) bool { return at >= f.During().From && at-resumeTime.Microseconds() <= f.During().To }
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	usedOthers := false
 	for edge, times := range s.arrivals {
-		if !slices.ContainsFunc(times, isRelevant) {
-			continue
-		}
-		if slices.Contains(faulty, edge) {
+		isFaulty := slices.Contains(faulty, edge)
+		if isFaulty && slices.ContainsFunc(times, hasMetFault) {
 			return false
 		}
-		usedOthers = true
+		usedOthers = usedOthers || !isFaulty && slices.ContainsFunc(times, isRelevant)
 	}
 	return usedOthers
 }
@@ -109,6 +129,16 @@ func (s Summary) MissedSteps() (names []string) {
 			return other.hasProgram() && !other.hasMissedProgram() && other.atEdges == e.atEdges
 		}
 		if e.hasMissedProgram() && !slices.ContainsFunc(s.Effects, wasAffectedElsewhere) {
+			names = append(names, e.Step)
+		}
+	}
+	return names
+}
+
+// UnnoticedSteps names the steps under which none of the program's requests has failed or has been slow.
+func (s Summary) UnnoticedSteps() (names []string) {
+	for _, e := range s.Effects {
+		if e.hasProgram() && e.Services[0].Recovery.State == Unaffected && !e.Services[0].damage.hasOutliers {
 			names = append(names, e.Step)
 		}
 	}

@@ -16,6 +16,7 @@ func faultAt(second int64, text string, members ...string) history.Line {
 
 func TestFaultThatMissesAProgram(t *testing.T) {
 	pauseFirst, pauseSecond := faultAt(5, "process edge1 pause", "edge1"), faultAt(12, "process edge2 pause", "edge2")
+	killFirst := faultAt(5, "process edge1 kill", "edge1")
 	killBoth := faultAt(12, "process edge1,edge2 kill", "edge1", "edge2")
 	for name, c := range map[string]struct {
 		faults  []history.Line
@@ -23,9 +24,10 @@ func TestFaultThatMissesAProgram(t *testing.T) {
 		respond func(int64) response
 		want    bool
 	}{
-		"a connection to the other edge":  {[]history.Line{pauseFirst}, []string{"edge2"}, failing(0, 0), true},
-		"a connection to the faulty edge": {[]history.Line{pauseFirst}, []string{"edge1", "edge2"}, failing(0, 0), false},
-		"a new connection that hangs":     {[]history.Line{pauseFirst}, []string{"edge2"}, failing(6000, 7000), false},
+		"a connection to the other edge":             {[]history.Line{pauseFirst}, []string{"edge2"}, failing(0, 0), true},
+		"a connection to the killed edge":            {[]history.Line{killFirst}, []string{"edge1", "edge2"}, failing(0, 0), false},
+		"a connection that has left the paused edge": {[]history.Line{pauseFirst}, []string{"edge1", "edge2"}, failing(0, 0), true},
+		"a new connection that hangs":                {[]history.Line{pauseFirst}, []string{"edge2"}, failing(6000, 7000), false},
 		"a program that also logs": {
 			[]history.Line{pauseFirst}, []string{"edge2"}, both(failing(2000, 2100), failing(6000, 6100)), true,
 		},
@@ -129,5 +131,19 @@ func TestPooledProgramMayMissAFaultOfDNS(t *testing.T) {
 		if got := len(s.UncertainSteps(c.isPersistent)) > 0; got != c.want {
 			t.Errorf("%+v: got %t", c, got)
 		}
+	}
+}
+
+func TestRateIncludesRetries(t *testing.T) {
+	rateWith := func(attemptsPerSecond int) float64 {
+		s := recordAt(history.AtClient, false, failing(0, 0))
+		s.Add(faultAt(5, "api all status 503"))
+		for i := range 20 * attemptsPerSecond {
+			s.AddArrival("edge1", epoch.Add(time.Duration(i)*time.Second/time.Duration(attemptsPerSecond)))
+		}
+		return *s.Summary([]Step{step(5, 8)}).Effects[0].Services[0].Periods[experiment.PeriodDuring].Rate
+	}
+	if few, many := rateWith(2), rateWith(400); few != 10 || many != 400 {
+		t.Errorf("got the rates %v and %v, want the program's 10 results and the 400 attempts", few, many)
 	}
 }

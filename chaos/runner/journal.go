@@ -102,6 +102,8 @@ type Run struct {
 	Uncertainty float64 `json:"uncertainty,omitempty"`
 	// MeasuredStep names the fault to which the output of a probe with a period belongs.
 	MeasuredStep string `json:"measured_step,omitempty"`
+	// Requests is the number of requests on which the result of a probe rests, or 0.
+	Requests int `json:"requests,omitempty"`
 	// Measurement is the number that one of the user's own probes has returned, or nil.
 	Measurement *experiment.Measurement `json:"-"`
 	// MissedDuring is set if a probe has met its tolerance over the whole run, but not during a fault.

@@ -54,6 +54,9 @@ func (r *execution) measureRequests(
 		certain = max(certain, valueOf(readings.Certain))
 		worst = max(worst, all, certain, valueOf(readings.Worst))
 	}
+	if !isAside {
+		out.Requests = requests
+	}
 	switch {
 	case p.IsFigure && p.Quantile > 0 && requests > 0 && requests < measure.RequestsFor(p.Quantile):
 		return 0, inconclusiveError{errors.New(measure.DescribeShortage(p.Quantile, requests))}

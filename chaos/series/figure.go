@@ -95,6 +95,8 @@ type Reading struct {
 	Spread *measure.Spread `json:"spread,omitempty"`
 	// isUnfinished is true if the run has not seen the value's end. A lower bound can also be a value that a longer fault would raise.
 	isUnfinished bool
+	// requests is the number of requests on which a share rests, or 0.
+	requests int
 }
 
 func (r Reading) spread() measure.Spread { return *cmp.Or(r.Spread, new(measure.SpreadOf(r.Value))) }
@@ -141,6 +143,7 @@ func (l *readingList) merge(r Reading) {
 	worst := spread.Worst(earlier.mayFallBeWorse())
 	if worst == earlier.Value {
 		r.Figure = earlier.Figure
+		r.requests = earlier.requests
 	}
 	r.Value = worst
 	r.IsLowerBound = r.IsLowerBound || earlier.IsLowerBound
@@ -186,6 +189,7 @@ func readingsOf(outcome verdict.Outcome, summary measure.Summary) []Reading {
 		if probe.Run != nil && probe.Value != nil && !hasMissed {
 			r := Reading{Figure: figureOf(probe), Value: *probe.Value, IsLowerBound: probe.Run.IsLowerBound(), Spread: probe.Spread}
 			r.isUnfinished = r.IsLowerBound
+			r.requests = probe.Run.Requests
 			l.merge(r)
 		}
 	}
@@ -262,7 +266,7 @@ func (l *readingList) addPeriod(service measure.ServiceEffect, period experiment
 		// Half of a request is a large share if a program hangs, and therefore sends only one or two.
 		resolution = min(50/float64(f.Requests), coarsestErrorResolution)
 	}
-	l.add(figure("errors", Percent, prominence, resolution), *f.ErrorPercent, false)
+	l.merge(Reading{Figure: figure("errors", Percent, prominence, resolution), Value: *f.ErrorPercent, requests: f.Requests})
 	if f.P50 != nil {
 		l.add(latency("p50", prominence, medianResolution), milliseconds(f.P50.Time), f.P50.IsFailure)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/measure"
 	"github.com/posternhq/postern/chaos/verdict"
+	"github.com/posternhq/postern/internal/display/wording"
 )
 
 // Threshold is a limit on a figure, such as "own errors during < 1%".
@@ -166,6 +167,9 @@ func (t Threshold) judge(readings []Reading) verdict.Threshold {
 	}
 	judged.Value = &value
 	judged.Observed = "it was " + r.Unit.Format(value)
+	if r.Unit == Percent && r.requests > 0 {
+		judged.Observed += " of " + wording.Counted(r.requests, "request")
+	}
 	if r.isUnfinished {
 		judged.Observed = "it was at least " + r.Unit.Format(value)
 	}

@@ -74,6 +74,8 @@ type Coverage struct {
 	MoreFailures int
 	Usage        requestclass.Usage
 	Caches       []CacheUse
+	// Unanswered contains the first maxFailures requests that have ended without a status, but not those of gates.
+	Unanswered []Period
 	// Slow contains the slow requests that have succeeded or have not finished, but not those of gates.
 	Slow []SlowRequest
 	// Stalls contains the last time at which a client's connection or lookup met an outage, by its destination.
@@ -111,6 +113,7 @@ type Collector struct {
 	open         map[string][]int
 	failures     []Period
 	moreFailures int
+	unanswered   []Period
 	answers      int
 	slow         []SlowRequest
 	usage        requestclass.Usage
@@ -175,6 +178,9 @@ func (c *Collector) addRequest(l history.Line, period Period) {
 		c.failures = append(c.failures, period)
 	default:
 		c.moreFailures++
+	}
+	if l.Status == 0 && !l.FromGate && len(c.unanswered) < maxFailures {
+		c.unanswered = append(c.unanswered, period)
 	}
 	name := "from " + l.Client
 	if l.Client == Public {
@@ -307,6 +313,9 @@ func (c *Collector) Coverage(epoch time.Time) *Coverage {
 	}
 	for _, request := range c.failures {
 		coverage.Failures = append(coverage.Failures, absolute(request))
+	}
+	for _, request := range c.unanswered {
+		coverage.Unanswered = append(coverage.Unanswered, absolute(request))
 	}
 	for _, request := range c.slow {
 		request.Period = absolute(request.Period)

@@ -56,7 +56,7 @@ func TestCoverage(t *testing.T) {
 		},
 		"a program and an unjudged rate": {
 			more: daemon, method: steps{lasting, gauge("a", "errors: nodes")}, code: 2,
-			says: "nothing judged its result: 0 % of the requests to nodes failed | add a tolerance to a probe",
+			says: "nothing judged its result: 0 % of the 100 requests to nodes failed | add a tolerance to a probe",
 		},
 		"a program and an unjudged failure": {more: daemon, method: steps{lasting, smoke}, code: 2, says: exit22},
 		"an unjudged failure":               {hypothesis: steps{front}, method: steps{lasting, smoke}, code: 2, says: exit22},

@@ -66,6 +66,9 @@ func describeMeasurement(r *runner.Run) string {
 		return fmt.Sprintf("%s had not recovered %s", requests, value)
 	case p.CallRecovery:
 		return fmt.Sprintf("%s were normal %s", requests, value)
+	case p.IsErrorRate() && r.Requests > 0:
+		determiner, noun, _ := strings.Cut(requests, " ")
+		return fmt.Sprintf("%s of %s %d %s failed", value, determiner, r.Requests, noun)
 	case p.IsErrorRate():
 		return fmt.Sprintf("%s of %s failed", value, requests)
 	case p.Staleness == nil:

@@ -20,7 +20,7 @@ func TestResultsOfProbes(t *testing.T) {
 		"a status":     {method: after(front), says: "front is held: status 200", omits: "secret"},
 		"an exit code": {method: after(script), says: "script is held: exit code 0", omits: "secret"},
 		"a rate": {
-			method: after(rate), says: "rate is held: 0 % of the requests to nodes failed; the tolerance is 0 to 5 %\nrate = 0",
+			method: after(rate), says: "rate is held: 0 % of the 100 requests to nodes failed; the tolerance is 0 to 5 %\nrate = 0",
 		},
 		"a rate that a calm start outweighs": {
 			method: after(rate), errorsDuring: 40,

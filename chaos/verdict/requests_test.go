@@ -202,7 +202,18 @@ func TestClientThatReportsItself(t *testing.T) {
 	answered.IsAnswered = true
 	compared := answered
 	compared.IsCompared = true
+	waiting := func(unanswered ...usertraffic.Period) Config {
+		return reporting(Program{AtEdges: &coverage{Requests: fine.Traffic.Requests, Unanswered: unanswered}}, fine)
+	}
+	const waitDoubt = "--accept unfinished-requests"
+	down := steps{inject("a", "fault: api all down, for: 2s").pausing(1, 4), own}
+	unnoticed := reporting(Program{UnnoticedSteps: []string{"a"}}, fine)
+	stalled := reporting(*unnoticed.Program, seeing(12, coverage{Stalls: map[string]time.Time{"vpce-1": second(2)}}))
 	checkStories(t, map[string]story{
+		"a client without a timeout":    {more: client, method: down, cfg: waiting(between(1, 3)), code: 2, says: waitDoubt},
+		"a client with a timeout":       {more: client, method: down, cfg: waiting(between(1, 2), between(2, 3))},
+		"a pool in another zone":        {more: client, method: under("zone us-west-2b down"), cfg: unnoticed, code: 2, says: "led elsewhere"},
+		"a pool that meets the outage":  {more: client, method: under("zone us-west-2b down"), cfg: stalled},
 		"a warning while a node pauses": {more: client, method: under("process n1 pause"), cfg: warning(9999, fine)},
 		"a warning of a node's client": {
 			more: client, method: under("process n1 pause"), cfg: warning(0, fine), code: 2, says: logDoubt,

@@ -6,8 +6,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/posternhq/postern/chaos/calls"
+	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/runner"
 	"github.com/posternhq/postern/chaos/usertraffic"
+	"github.com/posternhq/postern/internal/evidence"
+	"github.com/posternhq/postern/internal/fault"
 )
 
 // describeStall describes the evidence that a gap has kept a client's requests from the edges, or returns an empty
@@ -93,4 +97,27 @@ func describeHeldRequest(j *runner.Journal, seen *usertraffic.Coverage, judged u
 		return fmt.Sprintf("A request of your client had waited for %.1f s at the end of the method, and never finished", wait.Seconds())
 	}
 	return ""
+}
+
+// addWaitDoubt adds a doubt if the edges have held requests under a fault with the effect down, and the program has given up on none of
+// them. The end of the fault has then released the program, which may have no timeout at all.
+func addWaitDoubt(result *evidence.Result, j *runner.Journal, cfg Config, atEdges *usertraffic.Coverage) {
+	isOfLatency := func(p *experiment.Postern) bool {
+		return p != nil && p.Quantile > 0 && calls.IncludesUserRequests(p.Calls)
+	}
+	if slices.ContainsFunc(trafficProbes(j), func(r *runner.Run) bool { return isOfLatency(r.PosternProvider()) }) ||
+		slices.ContainsFunc(cfg.Thresholds, func(t Threshold) bool { return isOfLatency(t.Measurement) }) {
+		return
+	}
+	for _, f := range faultsOf(j) {
+		if !f.known || f.step.Injection == nil || !f.step.Injection.Fault.IsOutage() || f.step.Injection.Fault.Effect != fault.Down {
+			continue
+		}
+		held := slices.DeleteFunc(slices.Clone(atEdges.Unanswered), func(r usertraffic.Period) bool { return !r.Overlaps(f.period) })
+		wasGivenUp := func(r usertraffic.Period) bool { return r.To.Before(f.period.To.Add(-releaseTime)) }
+		if len(held) > 0 && !slices.ContainsFunc(held, wasGivenUp) {
+			result.AddDoubt("unfinished-requests", "Your program gave up on none of the requests that the step %q held, so it may lack a timeout. "+
+				"Add a limit on the latency, such as 'own max during < 2s', or let the fault outlast the program's timeout.", f.step.Name())
+		}
+	}
 }

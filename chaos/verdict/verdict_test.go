@@ -40,7 +40,7 @@ func TestOf(t *testing.T) {
 		},
 		"errors of calls": {
 			text:     "method: [{type: probe, name: calls, tolerance: [0, 1], provider: {type: postern, errors: edges}}]",
-			headline: "Deviated", says: `The step "calls" deviated: 50 % of the requests to edges failed, but the tolerance is 0 to 1 %.`, code: 1,
+			headline: "Deviated", says: `The step "calls" deviated: 50 % of the 2 requests to edges failed, but the tolerance is 0 to 1 %.`, code: 1,
 		},
 		"no calls": {
 			text:     "method: [{type: probe, name: calls, tolerance: [0, 1], provider: {type: postern, errors: edge9}}]",
