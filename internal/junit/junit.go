@@ -61,8 +61,18 @@ func Unfinished(name string) Suite {
 }
 
 // Write writes a suite to a file.
-func Write(name string, suite Suite) error {
-	text, err := xml.MarshalIndent(suite, "", "  ")
+func Write(name string, suite Suite) error { return write(name, suite) }
+
+// WriteAll writes several suites to a file.
+func WriteAll(name string, suites []Suite) error {
+	return write(name, struct {
+		XMLName xml.Name `xml:"testsuites"`
+		Suites  []Suite
+	}{Suites: suites})
+}
+
+func write(name string, root any) error {
+	text, err := xml.MarshalIndent(root, "", "  ")
 	if err != nil {
 		return fmt.Errorf("write %s: %w", name, err)
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/posternhq/postern/internal/junit"
 )
 
-// writeJUnit writes the result of a run to a JUnit XML file, with one test case for each finding.
-func writeJUnit(name, title string, result *chaos.Result) error {
+// suiteOfRun returns a suite with one test case for each finding.
+func suiteOfRun(title string, result *chaos.Result) junit.Suite {
 	suite := junit.Suite{
 		Name:     title,
 		Time:     result.Journal.Duration,
@@ -45,7 +45,7 @@ func writeJUnit(name, title string, result *chaos.Result) error {
 		suite.Add(one)
 	}
 	addDoubts(&suite, result.Outcome.Evidence)
-	return junit.Write(name, suite)
+	return suite
 }
 
 // addDoubts adds a test case for each doubt. An open doubt is an error, and an accepted one is skipped.

@@ -14,6 +14,7 @@ import (
 	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/internal/evidence"
+	"github.com/posternhq/postern/internal/junit"
 )
 
 // The file from an earlier run is removed before anything can abort this run.
@@ -39,20 +40,20 @@ func TestJUnit(t *testing.T) {
 
 	result := &chaos.Result{Journal: &runner.Journal{}, Verdicts: []check.Verdict{{Guarantee: 1, Title: "writes survive", Result: check.NotExercised, Why: "it takes a fault"}}}
 	result.Outcome = verdict.ComputeOutcome(&experiment.Experiment{}, result.Journal, result.Verdicts, verdict.Config{})
-	if err := writeJUnit(file, "t", result); err != nil {
+	if err := junit.Write(file, suiteOfRun("t", result)); err != nil {
 		t.Fatal(err)
 	}
 	has(`<skipped message="Guarantee 1, writes survive, was not exercised: it takes a fault">`)
 
 	result.Outcome = verdict.Outcome{IsAnswer: true, Findings: []verdict.Finding{{Name: "the faults", Result: verdict.Held}}}
-	if err := writeJUnit(file, "t", result); err != nil {
+	if err := junit.Write(file, suiteOfRun("t", result)); err != nil {
 		t.Fatal(err)
 	}
 	has(`tests="1" failures="0" errors="0" skipped="1"`)
 
 	doubt := func(r *evidence.Result) { r.AddDoubt("burst", "Only the burst allowed the rate.") }
 	result.Outcome = verdict.ComputeOutcome(&experiment.Experiment{}, result.Journal, result.Verdicts, verdict.Config{AddEvidence: doubt})
-	if err := writeJUnit(file, "t", result); err != nil {
+	if err := junit.Write(file, suiteOfRun("t", result)); err != nil {
 		t.Fatal(err)
 	}
 	has(`tests="1" failures="0" errors="1" skipped="0"`)

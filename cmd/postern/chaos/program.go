@@ -12,7 +12,7 @@ import (
 	"github.com/posternhq/postern/chaos/experiment"
 )
 
-// ownProgram contains the flags of `chaos run` that describe the program after --.
+// ownProgram contains the flags that describe the program after --.
 type ownProgram struct {
 	Persistent    bool          `env:"-" help:"Start the program once. It must print a line to standard output for each request, which begins with ok or a 2xx status on success, and may add the duration, as in 'ok 12ms'."`
 	From          string        `env:"-" once:"" help:"Where the program runs: a VPC or an EC2 instance (its id, Name tag or logical ID), onprem or internet. By default it is the default VPC." placeholder:"CALLER"`
@@ -23,16 +23,32 @@ type ownProgram struct {
 	Timeout       time.Duration `env:"-" help:"Time after which a run of the program has failed. The default is 10s." placeholder:"DURATION"`
 }
 
-// separateProgram takes the words after -- for the program, although the parser may have taken the first for the file.
+// separateProgram takes the words after -- for the program, and those before it for files. The parser does not tell them apart.
 func (c *runCmd) separateProgram(arguments []string) error {
-	separator := slices.Index(arguments, "--")
-	if separator < 0 && len(c.Command) > 0 {
-		return fmt.Errorf("unexpected argument %q: put a fault in quotes, and a program after --", c.Command[0])
+	files := c.Command
+	if c.File != "" {
+		files = slices.Insert(files, 0, c.File)
 	}
-	if program := arguments[separator+1:]; separator >= 0 && len(program) > len(c.Command) && (len(c.Fault) > 0 || len(program) > 1) {
-		c.File = ""
-		c.Command = program
+	c.Command = nil
+	if separator := slices.Index(arguments, "--"); separator >= 0 {
+		// A single word after -- is a file whose name may begin with a hyphen, unless something else describes the experiment.
+		if program := arguments[separator+1:]; len(files) > 1 || len(c.Fault) > 0 {
+			c.Command = program
+			files = files[:max(len(files)-len(program), 0)]
+		}
 	}
+	c.File = ""
+	if len(files) > 1 && len(c.Fault) > 0 {
+		return fmt.Errorf("unexpected argument %q: put a fault in quotes, and a program after --", files[1])
+	}
+	if len(files) > 0 {
+		c.File = files[0]
+		c.moreFiles = files[1:]
+	}
+	return c.checkProgram()
+}
+
+func (c *runCmd) checkProgram() error {
 	if len(c.Command) == 0 {
 		if !reflect.ValueOf(c.ownProgram).IsZero() {
 			return errors.New("--persistent, --from and the other flags of a program need that program after --")

@@ -22,9 +22,12 @@ import (
 type randomCmd struct {
 	onCluster
 	simulated
-	For   time.Duration `aliases:"duration" default:"1m" help:"Total duration of the faults. Starting and ending them adds a little time. Also spelled --duration." placeholder:"DURATION"`
-	Apart time.Duration `help:"Average quiet time between groups of five faults. A simulation skips this time." placeholder:"DURATION"`
-	Kinds []string      `help:"Kinds of faults to use, separated by commas. By default, each seed chooses two to five kinds." placeholder:"KIND"`
+	ownProgram
+	thresholdFlag
+	Command []string      `arg:"" optional:"" help:"Your own client and its arguments, after --, as for chaos run."`
+	For     time.Duration `aliases:"duration" default:"1m" help:"Total duration of the faults. Starting and ending them adds a little time. Also spelled --duration." placeholder:"DURATION"`
+	Apart   time.Duration `help:"Average quiet time between groups of five faults. A simulation skips this time." placeholder:"DURATION"`
+	Kinds   []string      `help:"Kinds of faults to use, separated by commas. By default, each seed chooses two to five kinds." placeholder:"KIND"`
 }
 
 // Help is shown by `postern chaos random --help`.
@@ -39,6 +42,7 @@ The kind membership adds and removes nodes. It cannot be simulated, and a run wi
 Examples:
   postern chaos random --for 10m --seed 42
   postern chaos random --kinds partition,transfer
+  postern chaos random --kinds kill --threshold 'own errors < 1%' -- ./client '{{url}}'
   postern chaos random --sim --seeds 1000`
 }
 
@@ -58,8 +62,8 @@ func (c *randomCmd) Validate() error {
 			return fmt.Errorf("--kinds %s: a simulation cannot add or remove nodes; leave out --sim", kind)
 		}
 	}
-	if c.Seeds > 1 && (c.Out != "" || c.JUnit != "") {
-		return errors.New("--seeds: --out and --junit require a single seed; use them when you repeat a failing seed")
+	if c.Seeds > 1 && (c.Out != "" || c.JUnit != "" || len(c.Threshold) > 0) {
+		return errors.New("--seeds: --out, --junit and --threshold require a single seed; use them when you repeat a failing seed")
 	}
 	return errors.Join(c.onCluster.Validate(), c.check(&c.onCluster))
 }
@@ -68,30 +72,53 @@ func (c *randomCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if err := c.begin(); err != nil {
 		return err
 	}
+	if len(c.Command) > 0 && !slices.Contains(c.arguments, "--") {
+		return cli.Usagef("unexpected argument %q: put a program after --", c.Command[0])
+	}
 	random := chaos.Random{Lasts: c.For, Apart: c.Apart, Kinds: c.Kinds, FixedMembers: c.Sim || c.Dir != ""}
-	if c.Sim {
-		c.drawn = true
+	c.drawn = true
+	source := slices.Concat(flags{"random", "--for", c.For.String()}, c.scheduleFlags())
+	run := runCmd{onCluster: c.onCluster, simulated: c.simulated, ownProgram: c.ownProgram, thresholdFlag: c.thresholdFlag, Command: c.Command}
+	if err := run.checkProgram(); err != nil {
+		return cli.Usagef("%w", err)
+	}
+	if c.Sim && len(c.Command)+len(c.Threshold) == 0 {
 		return c.simulate(ctx, g, c.simulated, drawn{
 			name: "random", text: random.Experiment,
 			again: func(seed uint64) string {
-				return fmt.Sprintf("postern chaos random%v --for %v%s --seed %d",
-					c.simulationFlags(c.rate(sim.DefaultRate)), c.For, c.scheduleFlags(), seed)
+				return fmt.Sprintf("postern chaos random%v%v --seed %d", c.simulationFlags(c.rate(sim.DefaultRate)), source[1:], seed)
 			},
 		})
 	}
-	again := fmt.Sprintf("postern chaos random --for %v%s --seed %d --rate %g", c.For, c.scheduleFlags(), c.Seed, c.rate(usualRate))
-	return c.all(ctx, g, "random", [][]byte{random.Experiment(c.Seed)}, again)
+	run.generated = &generated{name: "random", text: random.Experiment(c.Seed), source: source}
+	return run.runOnce(ctx, g)
 }
 
-// scheduleFlags returns the optional flags that determine the faults, each with a leading space.
-func (c *randomCmd) scheduleFlags() (text string) {
+// generated is an experiment that a command has drawn.
+type generated struct {
+	name string
+	text []byte
+	// source is the part of the command line after `postern chaos` that draws the experiment, without --seed.
+	source flags
+}
+
+func parseGenerated(text []byte) (*experiment.Experiment, error) {
+	e, mistakes := experiment.Parse(text)
+	if len(mistakes) > 0 {
+		return nil, mistakes[0]
+	}
+	return e, nil
+}
+
+// scheduleFlags returns the optional flags that determine the faults.
+func (c *randomCmd) scheduleFlags() (f flags) {
 	if c.Apart != 0 {
-		text += fmt.Sprintf(" --apart %v", c.Apart)
+		f = append(f, "--apart", c.Apart.String())
 	}
 	if len(c.Kinds) > 0 {
-		text += " --kinds " + strings.Join(c.Kinds, ",")
+		f = append(f, "--kinds", strings.Join(c.Kinds, ","))
 	}
-	return text
+	return f
 }
 
 type pairsCmd struct {
@@ -140,9 +167,9 @@ func (c *onCluster) all(ctx context.Context, g *cli.Globals, name string, texts 
 	c.drawn = true
 	var parsed []*experiment.Experiment
 	for _, text := range texts {
-		e, mistakes := experiment.Parse(text)
-		if len(mistakes) > 0 {
-			return mistakes[0]
+		e, err := parseGenerated(text)
+		if err != nil {
+			return err
 		}
 		parsed = append(parsed, e)
 	}

@@ -14,14 +14,18 @@ import (
 	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/cmd/postern/cli"
 	"github.com/posternhq/postern/internal/evidence"
+	"github.com/posternhq/postern/internal/junit"
 )
 
 // tell prints the results of a run.
 func (c *onCluster) tell(g *cli.Globals, e *experiment.Experiment, result *chaos.Result, out string) error {
 	cli.WarnOfUnusedAccepts(g, c.Accept, result.Outcome.Evidence)
+	if c.told != nil {
+		c.told(result)
+	}
 	page := filepath.Join(out, chaos.ReportFile)
 	if c.JUnit != "" {
-		if err := writeJUnit(c.JUnit, e.Title, result); err != nil {
+		if err := junit.Write(c.JUnit, suiteOfRun(e.Title, result)); err != nil {
 			return err
 		}
 	}

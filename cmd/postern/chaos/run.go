@@ -51,6 +51,8 @@ type onCluster struct {
 	thresholds []series.Threshold
 	// actual describes the cluster of real processes, once the method cluster has returned.
 	actual experiment.Cluster
+	// told, if set, gets each result that is printed.
+	told func(*chaos.Result)
 }
 
 // Validate is called by kong.
@@ -126,6 +128,11 @@ func (c *onCluster) cluster(ctx context.Context, g *cli.Globals, e *experiment.E
 	return dir, func() error { return errors.Join(stop(), own.Remove()) }, nil
 }
 
+// thresholdFlag holds the limits that judge a run.
+type thresholdFlag struct {
+	Threshold []string `sep:"none" help:"Exit with 1 unless a figure stays within a limit, as in 'own errors during < 1%', 'own p95 during < 300ms' or 'writes recovery <= 3s', and with 2 if it was not measured. A figure names the requests, a statistic and a period (docs/reference/chaos.md)." placeholder:"'FIGURE < LIMIT'"`
+}
+
 type runCmd struct {
 	onCluster
 	simulated
@@ -134,12 +141,16 @@ type runCmd struct {
 	repeated
 	cli.Client
 	ownProgram
-	File      string            `arg:"" optional:"" help:"Experiment file in Chaos Toolkit's format (YAML or JSON), or the name of a built-in experiment (see postern chaos list)."`
+	thresholdFlag
+	File      string            `arg:"" optional:"" help:"Experiment file in Chaos Toolkit's format (YAML or JSON), or the name of a built-in experiment (see postern chaos list). Several files run one after another."`
 	Command   []string          `arg:"" optional:"" help:"Your own client and its arguments, after --. {{url}} stands for a private API, and $${NAME} for a variable."`
 	Fault     []string          `sep:"none" help:"Inject this fault instead of running a file. Further faults begin 3 s apart, and all end together." placeholder:"FAULT"`
 	For       time.Duration     `default:"5s" help:"How long the last --fault lasts." placeholder:"DURATION"`
-	Threshold []string          `sep:"none" help:"Exit with 1 unless a figure stays within a limit, as in 'own errors during < 1%', 'own p95 during < 300ms' or 'writes recovery <= 3s', and with 2 if it was not measured. A figure names the requests, a statistic and a period (docs/reference/chaos.md)." placeholder:"'FIGURE < LIMIT'"`
 	Variables map[string]string `name:"var" help:"Value of a setting of the experiment. NAME:TYPE=VALUE sets its type: int, float, bool or json." placeholder:"NAME=VALUE"`
+	// moreFiles holds the files after the first.
+	moreFiles []string
+	// generated takes the place of File and Fault for `chaos random`.
+	generated *generated
 }
 
 // Help is shown by `postern chaos run --help`.
@@ -151,6 +162,7 @@ built-in clients put the cluster under load, and their responses are checked aga
 Examples:
   postern chaos run leader-killed
   postern chaos run shop.yaml
+  postern chaos run experiments/*.yaml --junit results.xml
   postern chaos run --fault 'process edges kill' -- curl -fsS -m 1 '{{url}}'
   postern chaos run --fault 'api all status 503 30%' --threshold 'own errors during < 1%' -- ./client '{{url}}'
   postern chaos run --fault 'dns all servfail' --persistent -- python3 -u client.py '{{url}}'
@@ -224,9 +236,17 @@ func (c *runCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if c.File != "" && slices.Contains(c.typed, "for") {
 		return cli.Usagef("--for needs --fault; in a file, each fault has its own duration")
 	}
+	if len(c.moreFiles) > 0 {
+		return c.runFiles(ctx, g)
+	}
 	if c.isSeries() {
 		return c.runSeries(ctx, g)
 	}
+	return c.runOnce(ctx, g)
+}
+
+// runOnce runs one experiment, and returns its exit code as an error.
+func (c *runCmd) runOnce(ctx context.Context, g *cli.Globals) error {
 	p, err := c.prepare(g)
 	if err != nil {
 		return err
