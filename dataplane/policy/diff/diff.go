@@ -26,6 +26,8 @@ type Options struct {
 	Under string
 	// Anonymous restricts the comparison to anonymous callers.
 	Anonymous bool
+	// EachStatement fills in Result.More.
+	EachStatement bool
 	// Budget bounds the work, in steps of about ten nanoseconds; 0 means
 	// DefaultBudget. If a comparison exceeds it, the result may be Unknown.
 	Budget int
@@ -68,7 +70,11 @@ func Compare(old, new *policy.Document, o Options) (Result, error) {
 	}
 	c.variables = c.variableKeys()
 	// No other policy can make up for a trust policy's silence.
-	return c.run(o.Attachment != nil && g.scope != roleAssumptions), nil
+	r := c.run(o.Attachment != nil && g.scope != roleAssumptions)
+	if o.EachStatement {
+		c.addMore(&r)
+	}
+	return r, nil
 }
 
 // placeholder matches the usual ways to mark a value that a tool or a person replaces later: ${name}, ${AWS::Region}, {{name}},
@@ -84,9 +90,7 @@ func (c *comparison) run(denyCounts bool) Result {
 		counts := denyCounts || !d.isOfDeny
 		switch w, reason := c.find(&d); {
 		case w != nil:
-			// Do not mark the example as hypothetical if either policy contains a placeholder. No real request contains the
-			// placeholder's own text, but a request can contain the value that replaces the placeholder.
-			w.Hypothetical = w.Hypothetical && !placeholder().Match(text(c.old)) && !placeholder().Match(text(c.new))
+			c.allowForPlaceholders(w)
 			*d.slot(&r) = w
 			if counts {
 				r.Verdict = Different
@@ -100,6 +104,12 @@ func (c *comparison) run(denyCounts bool) Result {
 		}
 	}
 	return r
+}
+
+// allowForPlaceholders does not call an example hypothetical if either policy contains a placeholder. No real request contains the
+// placeholder's own text, but a request can contain the value that replaces the placeholder.
+func (c *comparison) allowForPlaceholders(w *Witness) {
+	w.Hypothetical = w.Hypothetical && !placeholder().Match(text(c.old)) && !placeholder().Match(text(c.new))
 }
 
 // attached reports whether the documents are identity policies, which are attached to a caller and have no
@@ -260,7 +270,7 @@ func (c *comparison) search(p *problem, m mode, d *direction) ([]*value, *search
 	share := min(c.budget.left, c.total/8)
 	s := &search{dims: p.dims, mode: m, budget: &budget{left: share}}
 	var goals []*formula
-	for _, f := range append(d.goals(p), p.links...) {
+	for _, f := range slices.Concat(d.goals(p), d.goalsOfStatement(p), p.links) {
 		goals = appendGoal(goals, f)
 	}
 	if m != loose {

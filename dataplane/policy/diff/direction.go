@@ -14,6 +14,8 @@ type direction struct {
 	isLoss bool
 	// isOfDeny is true if the stricter policy denies explicitly, as a private API without a policy does, and the other one is silent.
 	isOfDeny bool
+	// statement, if set, limits the search to the requests of one element of changedStatements.
+	statement *int
 }
 
 const (

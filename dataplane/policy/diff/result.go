@@ -40,6 +40,10 @@ type Result struct {
 	// policy allows the request, and affects the Verdict only with an Attachment.
 	NewlyExplicit *Witness `json:"newly_explicit,omitempty"`
 	NewlySilent   *Witness `json:"newly_silent,omitempty"`
+	// More holds examples of the other statements that change access, by the JSON names of the fields above. MayHaveMore is true if
+	// the search for them was cut short. Both need Options.EachStatement.
+	More        map[string][]*Witness `json:"more,omitempty"`
+	MayHaveMore bool                  `json:"may_have_more,omitempty"`
 }
 
 // Witness is an example request that the two policies decide differently, simplified as far as possible.
@@ -155,11 +159,16 @@ func (r Result) String() string {
 		title := strings.ReplaceAll(d.name, "_", " ")
 		switch w := *d.slot(&r); {
 		case w != nil:
-			fmt.Fprintf(&b, "\n%s:%s\n", title, hypothetical(w))
-			w.write(&b)
+			for _, w := range slices.Concat([]*Witness{w}, r.More[d.name]) {
+				fmt.Fprintf(&b, "\n%s:%s\n", title, hypothetical(w))
+				w.write(&b)
+			}
 		case r.Verdict != Unknown && slices.Contains(r.Undecided, d.name):
 			fmt.Fprintf(&b, "\n%s: unknown: %s\n", title, r.Reason)
 		}
+	}
+	if r.MayHaveMore {
+		b.WriteString("\nFurther statements may change access.\n")
 	}
 	return b.String()
 }

@@ -82,8 +82,13 @@ func (j *judge) replay(q *policy.Query, d *direction) *Witness {
 func (c *comparison) witness(p *problem, m mode, values []*value, d *direction) *Witness {
 	q := c.query(p, values)
 	s := shortening{given: c.given, mode: m, shows: func(q *policy.Query) bool { return c.judge.replay(q, d) != nil }}
-	if !s.shows(q) {
+	first := c.judge.replay(q, d)
+	if first == nil {
 		return nil
+	}
+	if d.statement != nil {
+		// A simpler request must still be an example of the same statement.
+		s.shows = func(q *policy.Query) bool { return first.hasStatementsOf(c.judge.replay(q, d)) }
 	}
 	s.caller(q)
 	s.partition(q)
