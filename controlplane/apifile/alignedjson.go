@@ -13,7 +13,14 @@ import (
 type alignedJSON struct {
 	out          []byte
 	line, column int
+	// variables is the root of a serverless.yml whose references to its own values are replaced, or nil.
+	variables *document.Value
+	// references counts the references that enclose the current value. Such a value stays on the line of the outermost reference.
+	references int
 }
+
+// maxReferencedSize ends the expansion of references that multiply each other.
+const maxReferencedSize = 1 << 20
 
 func (w *alignedJSON) write(text string) {
 	w.out = append(w.out, text...)
@@ -21,6 +28,10 @@ func (w *alignedJSON) write(text string) {
 }
 
 func (w *alignedJSON) writeAt(at *document.Value, text string) {
+	if w.references > 0 {
+		w.write(text)
+		return
+	}
 	for ; w.line < at.Line; w.line++ {
 		w.write("\n")
 		w.column = 1
@@ -39,6 +50,9 @@ func (w *alignedJSON) writeString(at *document.Value, text string) {
 }
 
 func (w *alignedJSON) writeValue(v *document.Value) (err error) {
+	if w.variables != nil && v.Kind == document.Text && v.Tag == "" && ownVariable().MatchString(v.Text) {
+		return w.writeReference(v)
+	}
 	switch template := substitutionOf(v); {
 	case template != nil:
 		w.writeString(template, strings.ReplaceAll(template.Text, "${!", "${"))
@@ -70,6 +84,22 @@ func (w *alignedJSON) writeValue(v *document.Value) (err error) {
 		w.writeString(v, v.Text)
 	}
 	return err
+}
+
+// writeReference writes a string that refers to other values of the file.
+func (w *alignedJSON) writeReference(v *document.Value) error {
+	if w.references >= maxExpansions || len(w.out) > maxReferencedSize {
+		return fmt.Errorf("line %d refers to itself, or to too many values", v.Line)
+	}
+	target := resolved(w.variables, v)
+	if target.Kind == document.Text {
+		w.writeString(v, expanded(w.variables, v.Text))
+		return nil
+	}
+	w.writeAt(v, "")
+	w.references++
+	defer func() { w.references-- }()
+	return w.writeValue(target)
 }
 
 func (w *alignedJSON) separate(index int) {

@@ -62,7 +62,11 @@ func TestCompare(t *testing.T) {
 		return "resources: {Resources: {A: {Type: AWS::EC2::VPCEndpoint, Properties: {ServiceName: " + name + "}}}}"
 	}
 	const secondEvent = "}}, {http: {method: put, path: a, "
-	for name, c := range map[string]struct{ old, changed, access, doubt, unexamined string }{
+	for name, c := range map[string]struct {
+		old, changed, access, doubt, unexamined string
+		// hasReference is true if the comparison lists a reference as not examined.
+		hasReference bool
+	}{
 		"the default type": {old: service("", "", ""), changed: service("endpointType: edge,", "", "")},
 		"another public type": {
 			old: service("", "", ""), changed: service("endpointType: regional,", "", ""), access: "from EDGE to REGIONAL",
@@ -216,9 +220,9 @@ func TestCompare(t *testing.T) {
 		},
 		"the same unknown setting": {old: service("", "later: a", ""), changed: service("runtime: b,", "later: a", "")},
 		"an included unknown setting": {
-			old:     service("", "", "later: ${file(a)}"),
-			changed: service("", "", "later: ${file(a)}"),
-			doubt:   "${file(a)}",
+			old:          service("", "", "later: ${file(a)}"),
+			changed:      service("", "", "later: ${file(a)}"),
+			hasReference: true,
 		},
 		"an unknown extension": {
 			old:     definition("", ""),
@@ -247,10 +251,10 @@ func TestCompare(t *testing.T) {
 		},
 		"a preflight method":         {old: service("", "", ""), changed: service("", "cors: true", ""), access: "OPTIONS /a"},
 		"an unchanged variable":      {old: service("", variable, "custom: {a: b}"), changed: service("", variable, "custom: {a: b}")},
-		"a variable without a value": {old: service("", variable, ""), changed: service("", variable, ""), doubt: "was not read"},
+		"a variable without a value": {old: service("", variable, ""), changed: service("", variable, ""), hasReference: true},
 		"a variable with an outside value": {
 			old: service("", variable, "custom: {a: '${ssm:a}'}"), changed: service("", variable, "custom: {a: '${ssm:a}'}"),
-			doubt: "was not read",
+			hasReference: true,
 		},
 		"another handler of a chosen authorizer": {
 			old:     service("", variable, "custom: {a: f}"),
@@ -284,7 +288,7 @@ func TestCompare(t *testing.T) {
 		},
 		"included values of a stage": {
 			old: service(regionOfStage, "", "custom: {a: '${file(a)}'}"), changed: service(regionOfStage, "", "custom: {a: '${file(a)}'}"),
-			doubt: "${file(a)}",
+			hasReference: true,
 		},
 		"an open method beside a written one": {
 			old:     service("", "", method),
@@ -338,11 +342,11 @@ func TestCompare(t *testing.T) {
 			access:  "no longer cached",
 		},
 		"a variable in a name": {
-			old: service("", `authorizer: "a-${env:B}"`, ""), changed: service("", `authorizer: "a-${env:B}"`, ""), doubt: "${env:B}",
+			old: service("", `authorizer: "a-${env:B}"`, ""), changed: service("", `authorizer: "a-${env:B}"`, ""), hasReference: true,
 		},
 		"a variable in a variable": {
 			old: service("", `authorizer: "${ssm:/${self:service}/a}"`, ""), changed: service("", `authorizer: "${ssm:/${self:service}/a}"`, ""),
-			doubt: "on ${ssm:/${self:service}/a}, which",
+			hasReference: true,
 		},
 		"transformed components": {
 			old:     definition("", "components: {'Fn::Transform': a}"),
@@ -385,7 +389,7 @@ func TestCompare(t *testing.T) {
 			changed: service("", "authorizer: {name: a, type: request, identitySource: method.request.header.Authorization}", ""),
 		},
 		"an authorizer of the command line": {
-			old: service("", `authorizer: "${opt:a}"`, ""), changed: service("", `authorizer: "${opt:a}"`, ""), doubt: "${opt:a}",
+			old: service("", `authorizer: "${opt:a}"`, ""), changed: service("", `authorizer: "${opt:a}"`, ""), hasReference: true,
 		},
 		"a computed endpoint in two formats": {
 			old:     strings.Replace(associated, "true", "false", 1),
@@ -398,9 +402,9 @@ func TestCompare(t *testing.T) {
 			changed: "endpointType: a\napiGateway: {resourcePolicy: [" + statement + "], description: a}",
 		},
 		"a variable in a fragment": {
-			old:     "endpointType: a\nresourcePolicy: [" + statement + "]\napiKeys: ${env:A}",
-			changed: "endpointType: a\nresourcePolicy: [" + statement + "]\napiKeys: ${env:A}",
-			doubt:   "${env:A}",
+			old:          "endpointType: a\nresourcePolicy: [" + statement + "]\napiKeys: ${env:A}",
+			changed:      "endpointType: a\nresourcePolicy: [" + statement + "]\napiKeys: ${env:A}",
+			hasReference: true,
 		},
 		"authorizers beside no methods": {old: guarded("a"), changed: private},
 		"an open method beside a hidden guard": {
@@ -499,6 +503,9 @@ func TestCompare(t *testing.T) {
 		got := Compare(old, changed, false)
 		if unexamined := strings.Join(got.Unexamined, " "); unexamined != c.unexamined {
 			t.Errorf("%s: %q is not examined, want %q", name, unexamined, c.unexamined)
+		}
+		if c.hasReference && len(got.References) == 0 {
+			t.Errorf("%s: no reference is listed", name)
 		}
 		var access []string
 		for _, change := range got.Access {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/internal/file/document"
+	"github.com/posternhq/postern/internal/pattern"
 )
 
 // gaps holds what the description of a file leaves out, according to the file's table of settings.
@@ -21,6 +22,10 @@ type gaps struct {
 	// externalPart describes a setting that may decide access, but whose value is outside the file. It is empty if there is no
 	// such setting.
 	externalPart string
+	// references maps the location of each such setting to its references. hidesMethods is true if one of them stands for
+	// functions, events or the API itself.
+	references   map[string]string
+	hidesMethods bool
 	// choices holds the compared settings that select one of several values in the file, such as ${self:custom.${opt:stage}}.
 	// It maps each setting's location to a text that contains the setting and all those values. unknownChoice describes the
 	// first such setting.
@@ -30,13 +35,14 @@ type gaps struct {
 
 func gapsOf(root *document.Value, rows []setting) gaps {
 	g := gaps{root: root, uncompared: map[string]string{}, ofPlugins: map[string]string{}, choices: map[string]string{}}
+	g.references = map[string]string{}
 	g.section("", root, rows)
 	return g
 }
 
 // gapsOfVariables collects the values on which the variables in a text depend.
 func gapsOfVariables(root *document.Value, text string) gaps {
-	g := gaps{root: root, uncompared: map[string]string{}}
+	g := gaps{root: root, uncompared: map[string]string{}, references: map[string]string{}}
 	g.followVariables("", text)
 	return g
 }
@@ -73,14 +79,14 @@ func (g *gaps) section(location string, v *document.Value, rows []setting) {
 	v = resolved(g.root, v)
 	switch {
 	case strings.HasPrefix(v.Text, "${"):
-		g.noteExternal(location, v.Text)
+		g.noteHiddenSection(location, v.Text)
 	case v.Kind == document.Text:
 		g.requireValues(location, v)
 	}
 	for i, item := range v.Items {
 		// A list can refer to itself, so references to further lists are not followed.
 		if item.Kind != document.List && resolved(g.root, item).Kind == document.List {
-			g.noteExternal(location, item.Text)
+			g.noteHiddenSection(location, item.Text)
 			continue
 		}
 		g.section(locationOfItem(location, i, item), item, rows)
@@ -91,7 +97,7 @@ func (g *gaps) section(location string, v *document.Value, rows []setting) {
 		switch row := rowOf(rows, f.Key); {
 		case f.Key == "$ref" && strings.HasPrefix(value.Text, "#/"):
 		case f.Key == "$ref" || f.Key == "Fn::Transform":
-			g.noteExternal(location, cmp.Or(value.Text, f.Key))
+			g.noteHiddenSection(location, cmp.Or(value.Text, f.Key))
 		case row.members != nil:
 			g.section(below, value, row.members)
 		case row.role == isCompared:
@@ -145,6 +151,7 @@ func (g *gaps) noteVariable(location, text, variable string) {
 	choice := fmt.Sprintln(text, sources)
 	if len(sources) == 0 || hasOutsideSource(choice) {
 		g.noteExternal(location, name)
+		g.references[location] += choice
 		return
 	}
 	g.choices[location] += choice
@@ -171,6 +178,17 @@ func (g *gaps) followVariables(location, text string) {
 	}
 }
 
+// sectionWithoutMethods matches the locations of the sections of a serverless.yml that declare no events.
+var sectionWithoutMethods = pattern.Lazy(`^(resources|custom)\b|\.http\.(authorizer|cors)$`)
+
+// noteHiddenSection records that a reference stands for a whole section.
+func (g *gaps) noteHiddenSection(location, source string) {
+	g.hidesMethods = g.hidesMethods || !sectionWithoutMethods().MatchString(location)
+	g.noteExternal(location, source)
+	g.followVariables(location, source)
+}
+
 func (g *gaps) noteExternal(location, source string) {
+	g.references[location] += source
 	g.externalPart = cmp.Or(g.externalPart, fmt.Sprintf("%s depends on %s, which was not read", cmp.Or(location, "the file"), source))
 }

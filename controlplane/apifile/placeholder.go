@@ -20,13 +20,16 @@ func PlaceholdersIn(text []byte) (names []string) {
 	isListed := map[string]bool{}
 	for _, match := range placeholder().FindAllSubmatch(text, -1) {
 		name := string(match[1])
-		if !isListed[name] && (!awsVariable().MatchString(name) || serverlessVariable().Match(match[0])) {
+		if !isListed[name] && !IncludesFile(string(match[0])) && (!awsVariable().MatchString(name) || serverlessVariable().Match(match[0])) {
 			isListed[name] = true
 			names = append(names, name)
 		}
 	}
 	return names
 }
+
+// IncludesFile reports whether a text has a variable of the Serverless Framework that includes a file.
+func IncludesFile(text string) bool { return fileVariable().MatchString(text) }
 
 // Placeholders returns the names of the placeholders that the policy still contains, as the file's text spells them. If Find
 // could not parse the text, it returns all of the file's placeholders. It returns none for a format that is never accepted.

@@ -9,6 +9,8 @@ import (
 	"github.com/posternhq/postern/internal/file/document"
 )
 
+const serverlessFormat = "serverless.yml"
+
 const fromServerless = "pass the output of `serverless print`"
 
 // serverlessStatements returns the statements in a serverless.yml, or in the part of one that is below provider.
@@ -54,7 +56,7 @@ func findInServerless(root *document.Value) (Policy, error) {
 		return Policy{}, errors.New("this Serverless configuration has no provider.apiGateway.resourcePolicy; " +
 			"if its policy is under resources, save that policy as a file of its own, or " + fromAWS + "; " + withoutPolicy)
 	}
-	w := alignedJSON{line: 1, column: 1}
+	w := alignedJSON{line: 1, column: 1, variables: root}
 	w.write(`{"Version":"2012-10-17","Statement":`)
 	err := w.writeValue(statements)
 	w.write("}")

@@ -52,7 +52,7 @@ func describeServerless(root *document.Value) description {
 	r.content.Resources = slices.Concat(r.preflights, r.content.Resources)
 	d := description{
 		gaps:         gapsOf(root, r.settings()),
-		format:       "serverless.yml",
+		format:       serverlessFormat,
 		remedy:       fromServerless + ", or replace the variable with --var, spelled as in the file with any default",
 		endpointType: serverlessEndpointType(root),
 		isTypeHidden: anyVariable().MatchString(r.text(provider.Get("endpointType"))),
@@ -84,6 +84,9 @@ func describeServerless(root *document.Value) description {
 		}
 		d.isPartial = true
 		d.hidesAuthorization = true
+	}
+	if IncludesFile(fmt.Sprint(d.references)) {
+		d.remedy = fromServerless
 	}
 	slices.Sort(overrides)
 	d.overrides = strings.Join(overrides, ",")

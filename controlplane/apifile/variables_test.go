@@ -76,7 +76,8 @@ func TestEveryVariableIsFollowed(t *testing.T) {
 			}
 			passes := func(changed Attachment) bool {
 				got := Compare(write(use.old, "128"), changed, false)
-				return len(got.Access)+len(got.Doubts) == 0
+				// The value of an included file is not in the compared files, so a pass must list it.
+				return len(got.Access)+len(got.Doubts) == 0 && (len(got.References) == 0 || !strings.Contains(variable, "file("))
 			}
 			if passes(write(use.changed, "128")) {
 				t.Errorf("%s: a change of %s passes", word, variable)
