@@ -79,3 +79,23 @@ func (p *programs) combine(r call, c *policy.Combination) policy.Effect {
 	}
 	return c.Outcome().Effect
 }
+
+// Combined decides requests under a resource policy together with other policies, as a benchmark does.
+type Combined struct{ programs programs }
+
+// Combine compiles the policies. endpoint may be nil.
+func Combine(main, endpoint *Policy, identities []*Policy) (*Combined, error) {
+	compiled, err := (&subject{endpoint: endpoint, identities: identities}).compile(main)
+	return &Combined{programs: compiled}, err
+}
+
+// Decide returns the decision on a request, and the kind of policy that has made it.
+func (c *Combined) Decide(q *policy.Query) (policy.Outcome, error) {
+	r, err := newCall(q)
+	if err != nil {
+		return policy.Outcome{}, err
+	}
+	var combination policy.Combination
+	c.programs.combine(r, &combination)
+	return combination.Outcome(), nil
+}

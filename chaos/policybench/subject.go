@@ -242,3 +242,6 @@ func (s *subject) examine(requests string) error {
 	}
 	return nil
 }
+
+// Document returns the parsed policy.
+func (f *Policy) Document() *policy.Document { return f.doc }

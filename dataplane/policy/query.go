@@ -32,6 +32,8 @@ type Query struct {
 	Context map[string]Values `json:"context,omitempty"`
 	// Expect is the decision that a test expects. It has no effect on the request.
 	Expect Expectation `json:"expect,omitempty"`
+	// Name identifies the request in the results of a test. It has no effect on the request.
+	Name string `json:"name,omitempty"`
 }
 
 // Expectation is the expected decision of a policy on a Query. The zero value accepts any decision.
@@ -97,6 +99,8 @@ func readQuery(text []byte, partial bool) (*Query, *Error) {
 			into, resource = &q.Resource, true
 		case "account":
 			into = &q.Account
+		case "name":
+			into = &q.Name
 		case "expect":
 			into = (*string)(&q.Expect)
 		case "context":
@@ -106,7 +110,7 @@ func readQuery(text []byte, partial bool) (*Query, *Error) {
 			continue
 		default:
 			return nil, p.src.errorf(m.name, m.offset,
-				"unknown member %q; a request has principal, action, resource, account, context and expect", m.name)
+				"unknown member %q; a request has principal, action, resource, account, context, expect and name", m.name)
 		}
 		e, err := p.parseString(m.name, m.value)
 		if err != nil {

@@ -101,7 +101,7 @@ func CompareCommands(released, current []Input) (differences []string) {
 			continue
 		}
 		for _, name := range was.Also {
-			if !slices.Contains(is.Also, name) {
+			if name != is.Name && !slices.Contains(is.Also, name) {
 				differ(was, "its other name %s is gone", name)
 			}
 		}

@@ -29,29 +29,22 @@ func (c *benchCmd) loadConfig(in *inputs) (config policybench.Config, err error)
 	if config.Policies, err = c.loadFiles(in, c.Policy...); err != nil {
 		return config, err
 	}
-	if c.EndpointPolicy != "" {
-		files, err := kindFlag{Kind: "endpoint"}.loadFiles(in, c.EndpointPolicy)
-		if err != nil {
-			return config, err
-		}
-		config.Endpoint = files[0]
-	}
-	if config.Identities, err = (kindFlag{Kind: "identity"}).loadFiles(in, c.IdentityPolicy...); err != nil {
+	if config.Endpoint, config.Identities, err = c.loadOthers(in); err != nil {
 		return config, err
 	}
 	switch {
-	case c.Requests != "":
-		config.Requests, err = loadQueries(in, c.Requests)
+	case c.Requests != "" || c.stated():
+		config.Requests, err = c.queries(in)
 	case c.combines():
 		// A request that is generated for one policy is usually denied by another, which skips the remaining policies.
-		err = cli.Usagef("--endpoint-policy and --identity-policy need --requests, with requests that reach each policy")
+		err = cli.Usagef("--endpoint-policy and --identity-policy need --resource or --requests, with requests that reach each policy")
 	}
 	if err != nil {
 		return config, err
 	}
 	for i, p := range config.Policies {
-		if c.combines() && (p.IsIdentity() || c.Kind == "endpoint") {
-			return config, cli.Usagef("%s: must be a resource policy, because it is combined with other policies", c.Policy[i])
+		if err := c.checkMain(c.Policy[i], p, c.kindFlag); err != nil {
+			return config, err
 		}
 	}
 	return config, nil

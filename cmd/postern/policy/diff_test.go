@@ -195,15 +195,16 @@ func TestLiveDiffAsAGate(t *testing.T) {
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "test")
 	type trial = edgev1.TrialResult
 	down := map[string]string{"edge2": "not connected"}
+	same := string(must(os.ReadFile("own")))
+	narrower := strings.Replace(same, "/*", "/*/GET/*", 1)
 	for result, want := range map[*adminv1.TryPolicyResponse]error{
-		{Result: &trial{Requests: 9}}:                                   nil,
-		{Result: &trial{Requests: 9, NewlyAllowed: 1}}:                  cli.ExitCouldNot,
-		{Result: &trial{Requests: 9, NewlyRefused: 1}}:                  cli.ExitCouldNot,
-		{Result: &trial{Requests: 9, Undecided: 1}}:                     cli.ExitCouldNot,
-		{Result: &trial{}}:                                              cli.ExitUnknown,
-		{Result: &trial{Requests: 9}, Unreached: down}:                  cli.ExitUnknown,
-		{Result: &trial{Requests: 9, NewlyRefused: 1}, Unreached: down}: cli.ExitCouldNot,
+		{DeployedPolicy: same, Result: &trial{Requests: 9}}:                  nil,
+		{DeployedPolicy: same, Result: &trial{}, Unreached: down}:            nil,
+		{DeployedPolicy: same, Result: &trial{Requests: 9, NewlyRefused: 1}}: cli.ExitCouldNot,
+		{DeployedPolicy: narrower, Result: &trial{Requests: 9}}:              cli.ExitCouldNot,
+		{IsPrivate: true, Result: &trial{}}:                                  cli.ExitCouldNot,
 	} {
+		result.StageArn = ownAPI + "/prod/"
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)

@@ -44,6 +44,9 @@ func newDiffAnswer(policies diff.Result, subject string, rest apifile.Comparison
 		if len(rest.Unexamined) > 0 {
 			a.Compared += " The plugins or their settings differ, and were not examined: " + wording.ShortList(rest.Unexamined) + "."
 		}
+		if len(rest.References) > 0 {
+			a.Compared += " Both files take these settings from the same place, which was not examined: " + wording.ShortList(rest.References) + "."
+		}
 		if len(rest.Authorizations) > 0 {
 			a.Compared += " If a template adds another authorization, as SAM's DefaultAuthorizer does, name it with --authorization."
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/posternhq/postern/dataplane/policy/diff"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 
@@ -53,10 +54,11 @@ func complain(g *cli.Globals, unreached map[string]string) {
 }
 
 type trialJSON struct {
-	Requests     uint32  `json:"requests"`
-	NewlyAllowed changed `json:"newly_allowed"`
-	NewlyDenied  changed `json:"newly_denied"`
-	Undecided    changed `json:"undecided"`
+	Requests     uint32      `json:"requests"`
+	NewlyAllowed changed     `json:"newly_allowed"`
+	NewlyDenied  changed     `json:"newly_denied"`
+	Undecided    changed     `json:"undecided"`
+	Comparison   diff.Result `json:"comparison"`
 }
 
 type changed struct {
@@ -84,7 +86,7 @@ func changedOf(n uint32, c *edgev1.Call) changed {
 	}}
 }
 
-// tryPolicy prints and returns how a policy would change the decisions on a stage's latest requests.
+// tryPolicy returns how a policy would change the decisions on a stage's latest requests, and the stage's deployed policy.
 func tryPolicy(ctx context.Context, g *cli.Globals, api cli.Client, of string, text []byte) (*adminv1.TryPolicyResponse, error) {
 	id, stage, ok := strings.Cut(of, "/")
 	if !ok || id == "" || stage == "" {
@@ -97,14 +99,19 @@ func tryPolicy(ctx context.Context, g *cli.Globals, api cli.Client, of string, t
 		return nil, err
 	}
 	complain(g, answer.GetUnreached())
-	r := answer.GetResult()
+	return answer, nil
+}
+
+// printTrial prints the changes for real requests, and then the comparison of the policies.
+func printTrial(g *cli.Globals, r *edgev1.TrialResult, compared diff.Result) {
 	if g.Output == "json" {
 		cli.JSON(g.Stdout, trialJSON{
-			Requests: r.GetRequests(), NewlyAllowed: changedOf(r.GetNewlyAllowed(), r.GetAllowedExample()),
+			Comparison: compared,
+			Requests:   r.GetRequests(), NewlyAllowed: changedOf(r.GetNewlyAllowed(), r.GetAllowedExample()),
 			NewlyDenied: changedOf(r.GetNewlyRefused(), r.GetRefusedExample()),
 			Undecided:   changedOf(r.GetUndecided(), r.GetUndecidedExample()),
 		})
-		return answer, nil
+		return
 	}
 	cli.Fprintf(g.Stdout, "Of the latest %d requests that the edges remember:\n", r.GetRequests())
 	rows := [][]string{
@@ -119,7 +126,7 @@ func tryPolicy(ctx context.Context, g *cli.Globals, api cli.Client, of string, t
 		})
 	}
 	cli.Table(g.Stdout, rows)
-	return answer, nil
+	cli.Fprintf(g.Stdout, "\nFor all possible requests: %s", cli.Lines(compared.String()))
 }
 
 func exampleWords(c *edgev1.Call) string {

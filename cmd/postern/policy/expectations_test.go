@@ -39,7 +39,7 @@ func TestExpectations(t *testing.T) {
 	} {
 		command := evalCmd{ExitCode: c.mustAllow}
 		command.File = writeFile(t, "policy.json", text)
-		command.Request = writeFile(t, "requests.jsonl", c.requests)
+		command.Requests = writeFile(t, "requests.jsonl", c.requests)
 		var stdout, stderr strings.Builder
 		err := command.Run(t.Context(), &cli.Globals{Stdout: &stdout, Stderr: &stderr})
 		if !errors.Is(err, c.exit) || !strings.Contains(stderr.String(), c.stderr) {
@@ -48,7 +48,7 @@ func TestExpectations(t *testing.T) {
 	}
 	command := evalCmd{}
 	command.File = writeFile(t, "policy.json", text)
-	command.Request = writeFile(t, "requests.jsonl", expect("GET", "allowed"))
+	command.Requests = writeFile(t, "requests.jsonl", expect("GET", "allowed"))
 	if err := command.Run(t.Context(), &cli.Globals{}); err == nil || !strings.Contains(err.Error(), "must be allow, deny") {
 		t.Errorf("got %v for a misspelt expectation", err)
 	}

@@ -41,18 +41,18 @@ func (c *explainCmd) run(ctx context.Context, in *inputs) error {
 		return err
 	}
 	if c.Decision != "" {
-		if c.Policy != "" || c.stated() || c.Request != "" {
+		if c.Policy != "" || c.stated() || c.Requests != "" {
 			return cli.Usagef("--decision can't be used together with a policy or the flags of a request")
 		}
 		return explainDecision(ctx, g, c.Client, c.Decision)
 	}
 	if c.Policy == "" {
-		if c.stated() || c.Request != "" {
+		if c.stated() || c.Requests != "" {
 			return cli.Usagef("policy explain: a file with a policy or --decision must be given")
 		}
 		return listDecisions(ctx, g, c.Client, c.Of, c.Limit)
 	}
-	if err := once(c.Policy, c.Request); err != nil {
+	if err := once(c.Policy, c.Requests); err != nil {
 		return err
 	}
 	queries, err := c.queries(in)
@@ -66,10 +66,10 @@ func (c *explainCmd) run(ctx context.Context, in *inputs) error {
 	requests := make([]*policy.Request, len(queries))
 	for i, q := range queries {
 		if requests[i], err = q.Request(); err != nil {
-			return inFile(c.Request, i, err)
+			return inFile(c.Requests, i, err)
 		}
 	}
-	found := newMistakes(g, c.Request, program.Document())
+	found := newMistakes(g, c.Requests, program.Document())
 	for i, r := range requests {
 		found.check(i, queries[i])
 		x := program.Explain(r)

@@ -44,7 +44,7 @@ func TestVariablesFillAllFiles(t *testing.T) {
 	run := func(resource string) (string, error) {
 		c := evalCmd{}
 		c.File = writeFile(t, "policy.tpl", template)
-		c.Request = writeFile(t, "requests", request+"\n"+request)
+		c.Requests = writeFile(t, "requests", request+"\n"+request)
 		c.Var = []string{"var.endpoints=[\n\"vpce-1\",\n\"${one}\"\n]", "one=vpce-1", "AWS::Resource=" + resource, "typo=a"}
 		var output strings.Builder
 		err := c.Run(t.Context(), &cli.Globals{Stdout: &output, Stderr: &output})

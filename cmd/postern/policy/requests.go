@@ -86,7 +86,7 @@ func compact(text []byte) (out []byte, firstLines []int) {
 	}
 }
 
-// loadQueries reads all requests of a file. It clears each request's Expect field, so that expectations do not change the hash
+// loadQueries reads all requests of a file. It clears each request's expectation and name, so that they do not change the hash
 // of the requests that a baseline stores.
 func loadQueries(in *inputs, name string) ([]*policy.Query, error) {
 	text, err := in.read(name)
@@ -112,6 +112,7 @@ func loadQueries(in *inputs, name string) ([]*policy.Query, error) {
 			return nil, fmt.Errorf("%s: line %d: %w", name, n, err)
 		}
 		q.Expect = ""
+		q.Name = ""
 		queries = append(queries, q)
 	}
 	if len(queries) == 0 {

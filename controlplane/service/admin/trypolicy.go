@@ -2,12 +2,15 @@ package admin
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/lookup"
 	"github.com/posternhq/postern/controlplane/service"
+	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/dataplane/policy"
+	"github.com/posternhq/postern/internal/aws/partition"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -25,7 +28,8 @@ func (a *server) TryPolicy(ctx context.Context, req *adminv1.TryPolicyRequest) (
 	if err != nil {
 		return nil, err
 	}
-	if _, err := lookup.Stage(v, api, req.GetTrial().GetStage()); err != nil {
+	response, err := describeDeployed(v, api, req.GetTrial().GetStage())
+	if err != nil {
 		return nil, err
 	}
 	text, err := savedPolicy(api, req.GetTrial().GetPolicy())
@@ -52,10 +56,36 @@ func (a *server) TryPolicy(ctx context.Context, req *adminv1.TryPolicyRequest) (
 		sum.RefusedExample = later(sum.GetRefusedExample(), one.GetRefusedExample())
 		sum.UndecidedExample = later(sum.GetUndecidedExample(), one.GetUndecidedExample())
 	}
-	return &adminv1.TryPolicyResponse{
-		Result:    sum,
-		Unreached: a.unreached(asked, "edge", func(carrier string) bool { return heard[carrier] }),
-	}, nil
+	response.Result = sum
+	response.Unreached = a.unreached(asked, "edge", func(carrier string) bool { return heard[carrier] })
+	return response, nil
+}
+
+// describeDeployed returns what a client needs to compare a policy with that of a stage.
+func describeDeployed(v *state.View, api *statev1.Record, name string) (*adminv1.TryPolicyResponse, error) {
+	stage, err := lookup.Stage(v, api, name)
+	if err != nil {
+		return nil, err
+	}
+	key := state.KeyOf(api.GetKey())
+	response := &adminv1.TryPolicyResponse{
+		StageArn:  partition.ARN("execute-api", key.Region, key.Account, key.ID+"/"+name+"/"),
+		IsPrivate: lookup.IsPrivate(api),
+	}
+	key.Type = statev1.Type_TYPE_DEPLOYMENT
+	key.ID += "/" + stage.GetDeploymentId()
+	deployed := v.Get(key).GetDeployment()
+	for _, resource := range deployed.GetResources() {
+		for _, method := range resource.GetResourceMethods() {
+			response.Authorizations = append(response.Authorizations, method.GetAuthorizationType())
+		}
+	}
+	slices.Sort(response.GetAuthorizations())
+	response.Authorizations = slices.Compact(response.GetAuthorizations())
+	if text := deployed.GetRestApi().GetPolicy(); text != "" {
+		response.DeployedPolicy, err = policy.Unwrap(text)
+	}
+	return response, err
 }
 
 func later(a, b *edgev1.Call) *edgev1.Call {

@@ -5368,10 +5368,17 @@ func (x *TryPolicyRequest) GetTrial() *v13.PolicyTrial {
 type TryPolicyResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The sum over all edges.
-	Result        *v13.TrialResult  `protobuf:"bytes,1,opt,name=result,proto3" json:"result,omitempty"`
-	Unreached     map[string]string `protobuf:"bytes,2,rep,name=unreached,proto3" json:"unreached,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // as in ListDecisionsResponse
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Result    *v13.TrialResult  `protobuf:"bytes,1,opt,name=result,proto3" json:"result,omitempty"`
+	Unreached map[string]string `protobuf:"bytes,2,rep,name=unreached,proto3" json:"unreached,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // as in ListDecisionsResponse
+	// The JSON of the stage's policy, which is empty if the stage has none.
+	DeployedPolicy string `protobuf:"bytes,3,opt,name=deployed_policy,json=deployedPolicy,proto3" json:"deployed_policy,omitempty"`
+	// The beginning of the ARNs of the stage's methods.
+	StageArn  string `protobuf:"bytes,4,opt,name=stage_arn,json=stageArn,proto3" json:"stage_arn,omitempty"`
+	IsPrivate bool   `protobuf:"varint,5,opt,name=is_private,json=isPrivate,proto3" json:"is_private,omitempty"`
+	// The authorization types of the stage's methods.
+	Authorizations []string `protobuf:"bytes,6,rep,name=authorizations,proto3" json:"authorizations,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *TryPolicyResponse) Reset() {
@@ -5414,6 +5421,34 @@ func (x *TryPolicyResponse) GetResult() *v13.TrialResult {
 func (x *TryPolicyResponse) GetUnreached() map[string]string {
 	if x != nil {
 		return x.Unreached
+	}
+	return nil
+}
+
+func (x *TryPolicyResponse) GetDeployedPolicy() string {
+	if x != nil {
+		return x.DeployedPolicy
+	}
+	return ""
+}
+
+func (x *TryPolicyResponse) GetStageArn() string {
+	if x != nil {
+		return x.StageArn
+	}
+	return ""
+}
+
+func (x *TryPolicyResponse) GetIsPrivate() bool {
+	if x != nil {
+		return x.IsPrivate
+	}
+	return false
+}
+
+func (x *TryPolicyResponse) GetAuthorizations() []string {
+	if x != nil {
+		return x.Authorizations
 	}
 	return nil
 }
@@ -9458,10 +9493,15 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"F\n" +
 	"\x10TryPolicyRequest\x122\n" +
-	"\x05trial\x18\x01 \x01(\v2\x1c.postern.edge.v1.PolicyTrialR\x05trial\"\xd9\x01\n" +
+	"\x05trial\x18\x01 \x01(\v2\x1c.postern.edge.v1.PolicyTrialR\x05trial\"\xe6\x02\n" +
 	"\x11TryPolicyResponse\x124\n" +
 	"\x06result\x18\x01 \x01(\v2\x1c.postern.edge.v1.TrialResultR\x06result\x12P\n" +
-	"\tunreached\x18\x02 \x03(\v22.postern.admin.v1.TryPolicyResponse.UnreachedEntryR\tunreached\x1a<\n" +
+	"\tunreached\x18\x02 \x03(\v22.postern.admin.v1.TryPolicyResponse.UnreachedEntryR\tunreached\x12'\n" +
+	"\x0fdeployed_policy\x18\x03 \x01(\tR\x0edeployedPolicy\x12\x1b\n" +
+	"\tstage_arn\x18\x04 \x01(\tR\bstageArn\x12\x1d\n" +
+	"\n" +
+	"is_private\x18\x05 \x01(\bR\tisPrivate\x12&\n" +
+	"\x0eauthorizations\x18\x06 \x03(\tR\x0eauthorizations\x1a<\n" +
 	"\x0eUnreachedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x80\x01\n" +
