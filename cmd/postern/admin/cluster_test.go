@@ -9,12 +9,6 @@ import (
 	"github.com/posternhq/postern/deploy/local"
 )
 
-// onCluster runs commands against a cluster of its own.
-func onCluster(t *testing.T) func(args ...string) (stdout, stderr string, code cli.ExitCode) {
-	t.Helper()
-	return onData(t, t.TempDir())
-}
-
 // onData runs commands against the cluster in a data directory.
 func onData(t *testing.T, data string) func(args ...string) (stdout, stderr string, code cli.ExitCode) {
 	t.Helper()
