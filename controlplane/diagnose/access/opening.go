@@ -157,6 +157,7 @@ func (s *policySearch) compare(before, after *policy.Document, anonymous bool) (
 		Given:     &policy.Query{Action: policy.DefaultAction, Context: context},
 		Under:     s.stageARN,
 		Anonymous: anonymous,
+		OnlyGains: true,
 		Budget:    compareBudget,
 	})
 	return result, err == nil

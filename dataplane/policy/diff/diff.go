@@ -26,6 +26,8 @@ type Options struct {
 	Under string
 	// Anonymous restricts the comparison to anonymous callers.
 	Anonymous bool
+	// OnlyGains skips the search for newly denied and newly explicit requests. Equal then means that the new policy is no laxer.
+	OnlyGains bool
 	// EachStatement fills in Result.More.
 	EachStatement bool
 	// Budget bounds the work, in steps of about ten nanoseconds; 0 means
@@ -64,7 +66,7 @@ func Compare(old, new *policy.Document, o Options) (Result, error) {
 	if text(old) != nil && bytes.Equal(text(old), text(new)) {
 		return Result{Verdict: Equal}, nil
 	}
-	c := &comparison{old: old, new: new, given: g, budget: &budget{left: o.Budget}, total: o.Budget}
+	c := &comparison{old: old, new: new, given: g, budget: &budget{left: o.Budget}, total: o.Budget, onlyGains: o.OnlyGains}
 	if c.judge, err = newJudge(g, old, new); err != nil {
 		return Result{}, err
 	}
@@ -87,6 +89,9 @@ var placeholder = sync.OnceValue(func() *regexp.Regexp {
 func (c *comparison) run(denyCounts bool) Result {
 	r := Result{Verdict: Equal}
 	for _, d := range directions {
+		if c.onlyGains && d.isLoss {
+			continue
+		}
 		counts := denyCounts || !d.isOfDeny
 		switch w, reason := c.find(&d); {
 		case w != nil:
@@ -147,6 +152,7 @@ type comparison struct {
 	judge     *judge
 	budget    *budget
 	total     int
+	onlyGains bool
 	variables []string
 	// exact is the search input for policies that have no policy variables with unknown values.
 	exact *problem
