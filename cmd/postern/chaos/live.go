@@ -136,3 +136,14 @@ func describe(now chaos.Now) string {
 	}
 	return strings.Join(parts, " · ")
 }
+
+// simulationProgress returns a function that shows the simulated time, at most once a second.
+func (l *live) simulationProgress() func(simulated time.Duration) {
+	shownAt := time.Now()
+	return func(simulated time.Duration) {
+		if time.Since(shownAt) > time.Second {
+			shownAt = time.Now()
+			l.status(fmt.Sprintf("%v simulated", simulated.Round(time.Second)))
+		}
+	}
+}
