@@ -1,6 +1,8 @@
 package policybench
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -38,7 +40,7 @@ func benchmarkOf(t *testing.T, c Config) *Benchmark {
 	c.Runs = 1
 	c.Duration = time.Millisecond
 	c.Logf = t.Logf
-	b, err := New(c)
+	b, err := New(t.Context(), c)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -250,5 +252,18 @@ func TestPrivateAPIHasNoSourceIP(t *testing.T) {
 	}
 	if !slices.Equal(f.unreached, []int{0}) {
 		t.Errorf("got the unreached statements %v, want the first", f.unreached)
+	}
+}
+
+func TestPreparationEndsWhenInterrupted(t *testing.T) {
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	prepared := 0
+	_, err := New(ctx, Config{Processors: []int{1}, Preparing: func(int, int) {
+		prepared++
+		interrupt()
+	}})
+	if !errors.Is(err, context.Canceled) || prepared != 1 {
+		t.Errorf("got %v after %d workloads, want an interruption after the first", err, prepared)
 	}
 }

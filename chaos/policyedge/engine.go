@@ -17,7 +17,7 @@ import (
 var apiInJSON = pattern.Lazy(`:execute-api:(?:([\w-]+)|[^:"]*):(?:(\d{12})|[^:"]*):(?:(\w{10})[/*])?`)
 
 // newBenchmark prepares a benchmark of the engine alone.
-func (s *subject) newBenchmark(config policybench.Config) (*policybench.Benchmark, error) {
+func (s *subject) newBenchmark(ctx context.Context, config policybench.Config) (*policybench.Benchmark, error) {
 	p, err := policybench.NewPolicy(s.name, s.program.Document(), policy.ResourcePolicy)
 	if err != nil {
 		return nil, err
@@ -26,19 +26,19 @@ func (s *subject) newBenchmark(config policybench.Config) (*policybench.Benchmar
 	config.Processors = []int{1}
 	config.Runs = estimate.MinRuns
 	config.Logf = func(string, ...any) {}
-	return policybench.New(config)
+	return policybench.New(ctx, config)
 }
 
 // generateRequests returns requests that reach the statements of each subject. They go to a single API if possible.
-func generateRequests(subjects []*subject) (all []*policy.Query, err error) {
+func generateRequests(ctx context.Context, subjects []*subject) (all []*policy.Query, err error) {
 	for _, s := range subjects {
 		binding, err := policybench.ParseBinding([]string{"resource=" + apiOf(slices.Concat([]*subject{s}, subjects))})
 		if err != nil {
 			return nil, err
 		}
-		benchmark, err := s.newBenchmark(policybench.Config{Binding: binding})
+		benchmark, err := s.newBenchmark(ctx, policybench.Config{Binding: binding})
 		if err != nil {
-			benchmark, err = s.newBenchmark(policybench.Config{})
+			benchmark, err = s.newBenchmark(ctx, policybench.Config{})
 		}
 		if err != nil {
 			return nil, err
@@ -70,7 +70,7 @@ func (s *subject) timeDecision(ctx context.Context, sample []*call, duration tim
 	for _, c := range sample {
 		config.Requests = append(config.Requests, c.seen)
 	}
-	benchmark, err := s.newBenchmark(config)
+	benchmark, err := s.newBenchmark(ctx, config)
 	if err != nil {
 		return 0, err
 	}

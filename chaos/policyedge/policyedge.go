@@ -101,7 +101,7 @@ func Run(ctx context.Context, c Config) (_ *Report, err error) {
 		subjects = append(subjects, s)
 	}
 	if len(c.Requests) == 0 {
-		if c.Requests, err = generateRequests(subjects); err != nil {
+		if c.Requests, err = generateRequests(ctx, subjects); err != nil {
 			return nil, err
 		}
 	}

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"context"
 	"os"
 
 	"github.com/posternhq/postern/chaos/policybench"
@@ -98,3 +99,19 @@ func (c *benchCmd) writeFiles(g *cli.Globals, benchmark *policybench.Benchmark) 
 	}
 	return os.WriteFile(c.SVG, []byte(benchmark.RenderSVG()), 0o644)
 }
+
+// prepareBenchmark prepares the policies and their requests, and shows its progress on a terminal.
+func prepareBenchmark(ctx context.Context, g *cli.Globals, config policybench.Config) (*policybench.Benchmark, error) {
+	if config.Progress != nil {
+		config.Preparing = func(done, total int) {
+			cli.Fprintf(g.Stderr, "%spreparing %d of %d", clearLine, done+1, total)
+		}
+		defer cli.Raw(g.Stderr, clearLine)
+		// A warning must not continue the line of the progress.
+		logf := config.Logf
+		config.Logf = func(format string, args ...any) { logf(clearLine+format, args...) }
+	}
+	return policybench.New(ctx, config)
+}
+
+const clearLine = "\r\033[K"
