@@ -240,6 +240,11 @@ bench-dns: ## Measurements: the authorities beside CoreDNS, Knot and a bare serv
 bench-cluster: ## Measurements: three nodes beside etcd and go-control-plane, some minutes; BENCHCLUSTER="-only writes -rounds 1" is a short run
 	cd test/bench/cluster && $(GO) run . $(BENCHCLUSTER)
 
+.PHONY: bench-features
+bench-features: ## Measurements: each feature through its interface, at two sizes, on Linux; BENCHFEATURES="-only check -seed 2" selects some
+	$(GO) build -o bin/postern ./cmd/postern
+	$(GO) run ./test/bench/features -binary bin/postern $(BENCHFEATURES)
+
 .PHONY: bench-load
 bench-load: ## Measurements: `postern api bench` beside vegeta, on a healthy and on a stalled edge; needs python3
 	$(GO) build -o bin/postern ./cmd/postern
