@@ -60,7 +60,8 @@ func start(t *testing.T) *lab {
 func run(t *testing.T, cfg local.Config) (l *lab, stop func()) {
 	t.Helper()
 	// Only a lenient cluster stores the settings about which the pages warn.
-	cfg.Settings = cmp.Or(cfg.Settings, &adminv1.Settings{Strict: new(false)})
+	cfg.Settings = cmp.Or(cfg.Settings, &adminv1.Settings{})
+	cfg.Settings.Strict = new(false)
 	c, err := local.New(cfg)
 	if err != nil {
 		t.Fatal(err)
