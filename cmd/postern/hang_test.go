@@ -74,6 +74,7 @@ var otherDurations = map[string]string{
 	"function serve --timeout": "It limits one event.",
 	"chaos sweep --timeout":    "It limits one request of the user's client.",
 	"chaos run --timeout":      "It limits one request of the user's client.",
+	"chaos random --timeout":   "It limits one request of the user's client.",
 	"chaos run --for":          "It is the length of the faults, between a start and a recovery with limits of their own.",
 	"chaos random --for":       "It is the length of the faults, between a start and a recovery with limits of their own.",
 	"chaos pairs --for":        "It is the length of the faults, between a start and a recovery with limits of their own.",
