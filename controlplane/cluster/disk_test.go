@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -255,8 +256,9 @@ func TestLittleRoom(t *testing.T) {
 	tight.Store(old)
 	l.leader(old)
 	l.write("a", "1")
-	err := l.nodes[old].Ready()
-	if !errors.Is(err, cluster.ErrDisk) || !strings.Contains(err.Error(), "100 KB") {
+	// On a busy machine, an election can end the leadership before the node has looked at its disk.
+	poll.Until(t, "the node reports its disk", func() bool { return errors.Is(l.nodes[old].Ready(), cluster.ErrDisk) })
+	if err := l.nodes[old].Ready(); !strings.Contains(fmt.Sprint(err), "100 KB") {
 		t.Errorf("readiness: %v", err)
 	}
 	tight.Store("")
