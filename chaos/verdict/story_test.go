@@ -105,7 +105,11 @@ func checkStories(t *testing.T, stories map[string]story) {
 			var j *runner.Journal
 			poll.Until(t, "a run in which the program exits before it is stopped", func() bool {
 				e, j = s.execute(t)
-				return s.more != quitter || j.Programs[0].IsCleanProgramExit()
+				// On a busy machine, the program can exit again before the step that has restarted it returns.
+				outlastsProgram := func(r *runner.Run) bool {
+					return r.Name() == "restart" && time.Time(r.End).After(time.Time(j.Programs[len(j.Programs)-1].End))
+				}
+				return s.more != quitter || j.Programs[0].IsCleanProgramExit() && !slices.ContainsFunc(j.Run, outlastsProgram)
 			})
 			s.applyTimes(e, j)
 			got := ComputeOutcome(e, j, s.guarantees, s.cfg)
