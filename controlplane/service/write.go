@@ -36,9 +36,9 @@ type Decide[A proto.Message] func(v *state.View, c Caller) (*Decision[A], error)
 
 // Change runs decide, commits the resulting Txn, and returns the response. DESIGN.md describes the possible
 // outcomes of a write and what the client sees in each case.
-func Change[A proto.Message](ctx context.Context, cfg Config, req proto.Message, decide Decide[A]) (answer A, err error) {
+func Change[A proto.Message](ctx context.Context, cfg Config, req proto.Message, decide Decide[A]) (A, error) {
 	c := CallerOf(ctx)
-	w := &write{cfg: cfg, caller: c, callID: callID(ctx, c, req), decide: func(v *state.View) (*Decision[proto.Message], error) {
+	answer, _, err := commitOnce(ctx, cfg, c, req, func(v *state.View) (*Decision[A], error) {
 		d, err := decide(v, c)
 		if err != nil {
 			return nil, err
@@ -47,28 +47,48 @@ func Change[A proto.Message](ctx context.Context, cfg Config, req proto.Message,
 		if err != nil {
 			return nil, err
 		}
-		return NewDecision[proto.Message](d.Txn, d.Answer, append(violations, d.Warnings...)...), nil
+		return NewDecision(d.Txn, d.Answer, append(violations, d.Warnings...)...), nil
+	})
+	return answer, err
+}
+
+// CommitOnce is like Change, for an operation that AWS lacks and so has no rules for. It also returns the write's version.
+func CommitOnce[A proto.Message](
+	ctx context.Context, cfg Config, req proto.Message, decide func(*state.View) (*Decision[A], error),
+) (answer A, index uint64, err error) {
+	return commitOnce(ctx, cfg, CallerOf(ctx), req, decide)
+}
+
+func commitOnce[A proto.Message](
+	ctx context.Context, cfg Config, c Caller, req proto.Message, decide func(*state.View) (*Decision[A], error),
+) (answer A, index uint64, err error) {
+	w := &write{cfg: cfg, caller: c, callID: callID(ctx, c, req), decide: func(v *state.View) (*Decision[proto.Message], error) {
+		d, err := decide(v)
+		if err != nil {
+			return nil, err
+		}
+		return NewDecision[proto.Message](d.Txn, d.Answer, d.Warnings...), nil
 	}}
 	done, err := w.run(ctx)
 	if err != nil {
-		return answer, err
+		return answer, 0, err
 	}
 	SetVersionHeader(ctx, done.index)
 	if done.refusal != nil {
 		if e, ok := errors.AsType[*explainedError](done.refusal); ok {
 			setWarningHeaders(ctx, e.warnings)
-			return answer, e.error
+			return answer, 0, e.error
 		}
-		return answer, done.refusal
+		return answer, 0, done.refusal
 	}
 	answer, ok := done.Answer.(A)
 	if !ok {
 		// This is a retried call, and a different version of Postern stored the first attempt's response
 		// with another message type.
-		return answer, fmt.Errorf("the answer is a %T", done.Answer)
+		return answer, 0, fmt.Errorf("the answer is a %T", done.Answer)
 	}
 	setWarningHeaders(ctx, done.Warnings)
-	return answer, nil
+	return answer, done.index, nil
 }
 
 // Create is like Change, for a request that creates a resource. It is idempotent: a repeated request with

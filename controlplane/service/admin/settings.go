@@ -217,20 +217,20 @@ func (a *server) AdvanceDns(ctx context.Context, req *adminv1.AdvanceDnsRequest)
 			"Invalid duration %d ms: the DNS clock can only move forward, by at most ten years at a time",
 			req.GetDurationMs())
 	}
-	var now time.Time
-	index, err := a.commit(ctx, func(v *state.View) (*statev1.Txn, error) {
+	type decision = service.Decision[*adminv1.AdvanceDnsResponse]
+	response, index, err := service.CommitOnce(ctx, a.cfg.Config, req, func(v *state.View) (*decision, error) {
 		after := proto.Clone(v.Settings()).(*statev1.Settings)
 		wall := a.cfg.Now()
 		clock := propagation.ClockOf(after.GetDnsClock()).Advance(wall, by)
-		now = clock.Now(wall)
 		after.DnsClock = clock.Proto()
-		return putSettings(v, after), nil
+		return service.NewDecision(putSettings(v, after), &adminv1.AdvanceDnsResponse{DnsNowUnixNano: clock.Now(wall).UnixNano()}), nil
 	})
 	if err != nil {
 		return nil, err
 	}
 	a.followed(ctx, index)
-	return &adminv1.AdvanceDnsResponse{DnsNowUnixNano: now.UnixNano(), Index: index}, nil
+	response.Index = index
+	return response, nil
 }
 
 func putSettings(v *state.View, s *statev1.Settings) *statev1.Txn {

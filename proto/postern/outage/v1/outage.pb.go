@@ -438,9 +438,11 @@ type StoredOutage struct {
 	// Whether only a running command or supervisor knows when the outage ends.
 	IsHeld bool `protobuf:"varint,6,opt,name=is_held,json=isHeld,proto3" json:"is_held,omitempty"`
 	// The running commands that hold the fault. It ends when the last of them has released it.
-	Holders       []string `protobuf:"bytes,7,rep,name=holders,proto3" json:"holders,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Holders []string `protobuf:"bytes,7,rep,name=holders,proto3" json:"holders,omitempty"`
+	// Set if somebody has added the identical fault without holding it. The value becomes ends_at when the last holder has gone.
+	EndsAtAfterHolders *int64 `protobuf:"varint,8,opt,name=ends_at_after_holders,json=endsAtAfterHolders,proto3,oneof" json:"ends_at_after_holders,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *StoredOutage) Reset() {
@@ -520,6 +522,13 @@ func (x *StoredOutage) GetHolders() []string {
 		return x.Holders
 	}
 	return nil
+}
+
+func (x *StoredOutage) GetEndsAtAfterHolders() int64 {
+	if x != nil && x.EndsAtAfterHolders != nil {
+		return *x.EndsAtAfterHolders
+	}
+	return 0
 }
 
 // Hits counts the requests that outages have affected in one edge or node.
@@ -630,7 +639,7 @@ const file_postern_outage_v1_outage_proto_rawDesc = "" +
 	"headerName\x12!\n" +
 	"\fheader_value\x18\x05 \x01(\tR\vheaderValue\">\n" +
 	"\aOutages\x123\n" +
-	"\aoutages\x18\x01 \x03(\v2\x19.postern.outage.v1.OutageR\aoutages\"\xf0\x01\n" +
+	"\aoutages\x18\x01 \x03(\v2\x19.postern.outage.v1.OutageR\aoutages\"\xc2\x02\n" +
 	"\fStoredOutage\x121\n" +
 	"\x06outage\x18\x01 \x01(\v2\x19.postern.outage.v1.OutageR\x06outage\x12\x17\n" +
 	"\aends_at\x18\x02 \x01(\x03R\x06endsAt\x12\x19\n" +
@@ -638,7 +647,9 @@ const file_postern_outage_v1_outage_proto_rawDesc = "" +
 	"\rhas_lost_edge\x18\x04 \x01(\bR\vhasLostEdge\x12\"\n" +
 	"\rhas_lost_node\x18\x05 \x01(\bR\vhasLostNode\x12\x17\n" +
 	"\ais_held\x18\x06 \x01(\bR\x06isHeld\x12\x18\n" +
-	"\aholders\x18\a \x03(\tR\aholders\"\xba\x01\n" +
+	"\aholders\x18\a \x03(\tR\aholders\x126\n" +
+	"\x15ends_at_after_holders\x18\b \x01(\x03H\x00R\x12endsAtAfterHolders\x88\x01\x01B\x18\n" +
+	"\x16_ends_at_after_holders\"\xba\x01\n" +
 	"\x04Hits\x129\n" +
 	"\x06by_key\x18\x01 \x03(\v2\".postern.outage.v1.Hits.ByKeyEntryR\x05byKey\x12\x14\n" +
 	"\x05since\x18\x02 \x01(\x03R\x05since\x12'\n" +
@@ -688,6 +699,7 @@ func file_postern_outage_v1_outage_proto_init() {
 	if File_postern_outage_v1_outage_proto != nil {
 		return
 	}
+	file_postern_outage_v1_outage_proto_msgTypes[4].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -6073,9 +6073,11 @@ type DnsFault struct {
 	// Whether only a running command or supervisor knows when the fault ends.
 	IsHeld bool `protobuf:"varint,9,opt,name=is_held,json=isHeld,proto3" json:"is_held,omitempty"`
 	// The running commands that hold the fault. It ends when the last of them has released it.
-	Holders       []string `protobuf:"bytes,10,rep,name=holders,proto3" json:"holders,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Holders []string `protobuf:"bytes,10,rep,name=holders,proto3" json:"holders,omitempty"`
+	// Set if somebody has added the identical fault without holding it. The value becomes ends_at when the last holder has gone.
+	EndsAtAfterHolders *int64 `protobuf:"varint,11,opt,name=ends_at_after_holders,json=endsAtAfterHolders,proto3,oneof" json:"ends_at_after_holders,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *DnsFault) Reset() {
@@ -6176,6 +6178,13 @@ func (x *DnsFault) GetHolders() []string {
 		return x.Holders
 	}
 	return nil
+}
+
+func (x *DnsFault) GetEndsAtAfterHolders() int64 {
+	if x != nil && x.EndsAtAfterHolders != nil {
+		return *x.EndsAtAfterHolders
+	}
+	return 0
 }
 
 // DnsProfile is the content of a custom profile.
@@ -7264,7 +7273,7 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\tZoneAlias\x12$\n" +
 	"\x0ehosted_zone_id\x18\x01 \x01(\tR\fhostedZoneId\x12\x19\n" +
 	"\bdns_name\x18\x02 \x01(\tR\adnsName\x124\n" +
-	"\x16evaluate_target_health\x18\x03 \x01(\bR\x14evaluateTargetHealth\"\xe1\x01\n" +
+	"\x16evaluate_target_health\x18\x03 \x01(\bR\x14evaluateTargetHealth\"\xb3\x02\n" +
 	"\bDnsFault\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x12\n" +
@@ -7276,7 +7285,9 @@ const file_postern_state_v1_state_proto_rawDesc = "" +
 	"\aends_at\x18\b \x01(\x03R\x06endsAt\x12\x17\n" +
 	"\ais_held\x18\t \x01(\bR\x06isHeld\x12\x18\n" +
 	"\aholders\x18\n" +
-	" \x03(\tR\aholders\"\xed\x03\n" +
+	" \x03(\tR\aholders\x126\n" +
+	"\x15ends_at_after_holders\x18\v \x01(\x03H\x00R\x12endsAtAfterHolders\x88\x01\x01B\x18\n" +
+	"\x16_ends_at_after_holders\"\xed\x03\n" +
 	"\n" +
 	"DnsProfile\x12=\n" +
 	"\aenqueue\x18\x01 \x01(\v2#.postern.state.v1.DelayDistributionR\aenqueue\x127\n" +
@@ -7975,6 +7986,7 @@ func file_postern_state_v1_state_proto_init() {
 		(*RoutingPolicy_Region)(nil),
 		(*RoutingPolicy_MultiValue)(nil),
 	}
+	file_postern_state_v1_state_proto_msgTypes[52].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
