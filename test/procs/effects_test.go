@@ -38,6 +38,8 @@ const (
 	silence   = "silence"
 	broken    = "a broken connection"
 	truncated = "a truncated body"
+	// untested marks a cell that another row covers.
+	untested = "-"
 )
 
 const (
@@ -73,9 +75,11 @@ func (l *effectLab) checkTable(t *testing.T) {
 		isHandled bool
 	}{{"status 503", false}, {fmt.Sprint("slow ", effectDelay), true}, {"down", false}, {"refuse", false}, {"reset", true}, {"cut 1KB", true}}
 	direct := []string{"503", late, silence, broken, broken, truncated}
+	onlyDown := func(want string) []string { return []string{untested, untested, want, untested, untested, untested} }
+	const useAPI = "`api"
 	for _, row := range []struct {
 		name, target, url string
-		// want has an element for each effect. It is "" if the target has no such effect.
+		// want has an element for each effect. If the target has no such effect, the element is the advice in the refusal.
 		want []string
 	}{
 		{"api", "api all GET /large", l.api, direct},
@@ -85,10 +89,16 @@ func (l *effectLab) checkTable(t *testing.T) {
 		{"application load balancer", "target " + l.web, l.application, []string{"503", late, silence, "502", "502", truncated}},
 		{"network load balancer", "target " + l.web, l.network, direct},
 		{"two load balancers", "target " + l.applicationARN, l.chain, direct},
-		{"server", "server cache", l.cache, []string{"", late, silence, broken, broken, truncated}},
+		{"backend with a short timeout", "backend " + l.backend, l.impatient + "/large", onlyDown("504")},
+		{"function", "function large", l.function + "/function", []string{"503", late, silence, useAPI, useAPI, useAPI}},
+		{"function with a short timeout", "function large", l.impatient + "/function", onlyDown("504")},
+		{"server", "server cache", l.cache, []string{"`backend HOST:PORT` or `target ID`", late, silence, broken, broken, truncated}},
 	} {
 		poll.Until(t, row.name+" responds", func() bool { return l.get(t.Context(), row.url) == whole })
 		for i, effect := range effects {
+			if row.want[i] == untested {
+				continue
+			}
 			t.Run(row.name+"/"+effect.text, func(t *testing.T) {
 				l.checkCell(t, row.target+" "+effect.text+" first 1", row.url, row.want[i], effect.isHandled)
 			})
@@ -99,8 +109,8 @@ func (l *effectLab) checkTable(t *testing.T) {
 // checkCell adds a fault for one request, and sends two requests.
 func (l *effectLab) checkCell(t *testing.T, fault, url, want string, isHandled bool) {
 	added := l.postern(t, "fault", "add", fault, "--for", "5m")
-	if want == "" {
-		if added.Exit == 0 || !strings.Contains(added.Stderr, "`backend HOST:PORT` or `target ID`") {
+	if strings.HasPrefix(want, "`") {
+		if added.Exit == 0 || !strings.Contains(added.Stderr, want) {
 			t.Errorf("got %+v, want a refusal that names other targets", added)
 		}
 		return
@@ -127,7 +137,10 @@ func (l *effectLab) checkCell(t *testing.T, fault, url, want string, isHandled b
 	if handled := l.handled(t); got != want || (handled == 1) != isHandled {
 		t.Errorf("the client got %s, and the target handled %d requests; want %s, and handled = %t", got, handled, want, isHandled)
 	}
-	if got := l.get(within(t, patience), url); got != whole {
+	if strings.HasPrefix(url, l.impatient) {
+		// On a busy machine, a request without a fault can exceed the short timeout too.
+		poll.Until(t, "a later request succeeds", func() bool { return l.get(t.Context(), url) == whole })
+	} else if got := l.get(within(t, patience), url); got != whole {
 		t.Errorf("the second request got %s", got)
 	}
 	if hits := l.hits(t); hits != 1 {
@@ -145,6 +158,8 @@ type effectLab struct {
 	endpoint, backend, web, applicationARN string
 	// These are URLs. In chain, a network load balancer forwards to the application load balancer.
 	api, public, application, network, chain, cache string
+	// These are the URLs of stages. The integrations of impatient time out after a second.
+	function, impatient string
 }
 
 func newEffectLab(t *testing.T, addresses setup.Addresses) *effectLab {
@@ -185,19 +200,31 @@ func (l *effectLab) deployAPI(t *testing.T, conn *grpc.ClientConn, subnet string
 	})
 	mustAll(t, err)
 	l.endpoint = created.GetVpcEndpoint().GetVpcEndpointId()
-	deploy := func(title string, flags ...string) string {
+	function := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		body := httptest.NewRecorder()
+		serveLargeBody(body, l.log)
+		fmt.Fprintf(w, `{"statusCode": 200, "body": %q}`, body.Body)
+	}))
+	t.Cleanup(function.Close)
+	l.postern(t, "function", "set", "large", function.URL)
+	const definition = `{"openapi": "3.0.1", "info": {"title": %q}, "x-amazon-apigateway-policy": %s, "paths": {
+		"/large": {"get": {"x-amazon-apigateway-integration": {"type": "http_proxy", "httpMethod": "GET", "uri": %q, "timeoutInMillis": %d}}},
+		"/function": {"get": {"x-amazon-apigateway-integration": {"type": "aws_proxy", "httpMethod": "POST", "timeoutInMillis": %[4]d,
+		"uri": "arn:aws:apigateway:us-west-2:lambda:path/2015-03-31/functions/arn:aws:lambda:us-west-2:123456789012:function:large/invocations"}}}}}`
+	deploy := func(title string, timeoutMS int, flags ...string) string {
 		file := filepath.Join(t.TempDir(), "api.json")
-		mustAll(t, os.WriteFile(file, fmt.Appendf(nil, `{"openapi": "3.0.1", "info": {"title": %q}, "x-amazon-apigateway-policy": %s, "paths": {"/large":
-			{"get": {"x-amazon-apigateway-integration": {"type": "http_proxy", "httpMethod": "GET", "uri": %q}}}}}`, title, routedPolicy, backend.URL), 0o600))
+		mustAll(t, os.WriteFile(file, fmt.Appendf(nil, definition, title, routedPolicy, backend.URL, timeoutMS), 0o600))
 		imported := l.postern(t, append([]string{"api", "import", file, "--stage", "test", "-o", "json"}, flags...)...)
 		var api struct{ URL string }
 		if err := json.Unmarshal([]byte(imported.Stdout), &api); err != nil || api.URL == "" {
 			t.Fatalf("import the API: %+v, %v", imported, err)
 		}
-		return api.URL + "/large"
+		return api.URL
 	}
-	l.api = deploy("private", "--private")
-	l.public = deploy("public")
+	l.function = deploy("private", 29_000, "--private")
+	l.api = l.function + "/large"
+	l.impatient = deploy("impatient", 1000, "--private")
+	l.public = deploy("public", 29_000) + "/large"
 }
 
 // startServer runs this binary in the VPC, and returns its address there.
