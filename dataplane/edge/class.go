@@ -10,7 +10,7 @@ import (
 
 // statuses returns what decides the request's class, given the status that the client gets.
 func (q *request) statuses(sent int) requestclass.Statuses {
-	return requestclass.Statuses{Sent: sent, Gateway: refusals[q.refused].status, Backend: q.outgoing.BackendStatus}
+	return requestclass.Statuses{Sent: sent, Gateway: q.replyTo(q.refused).status, Backend: q.outgoing.BackendStatus}
 }
 
 // finalStatuses is like statuses, for a request that has ended.

@@ -9,12 +9,17 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/dataplane/policy"
+	"github.com/posternhq/postern/internal/requestclass"
 )
 
 // refuse reports a request that was denied or that failed, and writes the gateway's own error response.
 func (e *Edge) refuse(q *request, r *http.Request, v verdict) {
 	q.body.Release()
 	e.reportFailure(q, v)
+	if v == injectedByOutage {
+		// An outage of the path precedes the step that reads the headers.
+		e.acceptReportRequest(q, r.Header[requestclass.Header])
+	}
 	if v < firstFault {
 		q.decisionID = newDecisionID()
 		if e.cfg.Headers {
