@@ -85,7 +85,7 @@ func find(text []byte) (Policy, error) {
 	}
 	text = withoutHeredoc(text)
 	plain, err := policy.Unwrap(string(text))
-	isQuoted := err == nil && plain != string(bytes.TrimSpace(text))
+	isQuoted := err == nil && strings.TrimSpace(plain) != string(bytes.TrimSpace(text))
 	if isQuoted {
 		text = []byte(plain)
 	}

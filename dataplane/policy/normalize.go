@@ -168,11 +168,15 @@ func errNotDocument(text string) error {
 // Unwrap returns the plain JSON of a policy that a client sent. The client's text may have an extra layer
 // of quotes, as in an example in the AWS documentation, or may be in the escaped form that API Gateway
 // returns (see Escape). Unwrap checks only the JSON syntax; Parse checks whether it is a policy.
+// A plain text keeps its leading white space, so that the positions of its errors are those that the client sees.
 func Unwrap(s string) (string, error) {
 	// layers limits how often the text is parsed while quoting and escaping are removed. Three passes
 	// suffice for a policy that is both quoted and escaped.
 	const layers = 3
 	text := strings.TrimSpace(s)
+	if rest := strings.TrimLeft(s, " \t\r\n"); strings.HasPrefix(rest, "{") && looksLikePlainObject(text) {
+		return s[:len(s)-len(rest)] + text, nil
+	}
 	for range layers {
 		n, err := readJSON(&source{text: []byte(text)})
 		switch {
