@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/sched"
 	"github.com/posternhq/postern/internal/supervision"
 	"github.com/posternhq/postern/internal/watchdog"
@@ -92,7 +93,7 @@ func DirFlag(dir string) string {
 	if usual, err := DefaultDir(); err == nil && usual == dir {
 		return ""
 	}
-	return " --dir " + dir
+	return " --dir " + wording.ShellWord(dir)
 }
 
 // Call sends a command and decodes the answer. in and out may be nil. A refusal is a
@@ -122,6 +123,9 @@ func (c *Client) Follow(ctx context.Context, method, path string, in any, read f
 		return err
 	}
 	req.Header.Set("Authorization", "Bearer "+c.State.Control.Secret)
+	if key := supervision.KeyOf(ctx); key != "" {
+		req.Header.Set(supervision.KeyHeader, key)
+	}
 	resp, err := c.httpClient().Do(req)
 	if hung, ok := errors.AsType[*watchdog.Error](err); ok {
 		return hung

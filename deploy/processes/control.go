@@ -79,13 +79,14 @@ func (s *Supervisor) controlHandler(secret string) http.Handler {
 		mux.Handle("/faults", s.faults)
 		mux.Handle("/faults/", s.faults)
 	}
+	commands := &onceHandler{next: mux, responses: map[commandKey]*storedResponse{}}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if subtle.ConstantTimeCompare([]byte(r.Header.Get("Authorization")), []byte("Bearer "+secret)) != 1 {
 			http.Error(w, "this is the supervisor of a cluster: its commands need the secret of cluster.json", http.StatusUnauthorized)
 			return
 		}
 		r.Body = http.MaxBytesReader(w, r.Body, maxCommand)
-		mux.ServeHTTP(w, r)
+		commands.ServeHTTP(w, r)
 	})
 }
 

@@ -14,6 +14,22 @@ type Caller interface {
 	Call(ctx context.Context, method, path string, in, out any) error
 }
 
+// KeyHeader contains an ID that all attempts of a command share. The supervisor runs such a command only once.
+const KeyHeader = "Idempotency-Key"
+
+type contextKey struct{}
+
+// WithKey returns a context whose commands a Caller sends with a KeyHeader.
+func WithKey(ctx context.Context, key string) context.Context {
+	return context.WithValue(ctx, contextKey{}, key)
+}
+
+// KeyOf returns the key that WithKey has set, or "".
+func KeyOf(ctx context.Context) string {
+	key, _ := ctx.Value(contextKey{}).(string)
+	return key
+}
+
 // Client has a method for each of the supervisor's commands.
 type Client struct{ Caller }
 

@@ -53,9 +53,12 @@ func PrintFaults(g *Globals, faults []supervision.Held) {
 	rows := [][]string{{"FAULT", "ID", "LEFT", "HITS"}}
 	for _, f := range faults {
 		left := "until cleared"
-		if f.Renewed {
+		switch {
+		case f.IsEnding:
+			left = "being cleared"
+		case f.Renewed:
 			left = "while its command runs"
-		} else if f.Left > 0 {
+		case f.Left > 0:
 			left = f.Left.Round(time.Second).String()
 		}
 		rows = append(rows, []string{f.Fault.String(), f.ID, left, HitsCell(f.KnownHits(), f.HitsIncomplete)})
