@@ -180,7 +180,7 @@ func (c *onCluster) all(ctx context.Context, g *cli.Globals, name string, texts 
 	var statuses []evidence.Status
 	for i, e := range parsed {
 		var status evidence.Status
-		status, err = c.one(ctx, g, dir, name, e, texts[i], nil, again+c.layoutFlags().String())
+		status, err = c.one(ctx, g, dir, name, e, texts[i], nil, again+c.clusterFlags().String())
 		if err != nil {
 			break
 		}

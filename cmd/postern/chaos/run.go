@@ -77,6 +77,14 @@ func (c *onCluster) verdictConfig() verdict.Config {
 	}
 }
 
+// clusterFlags returns the flags with which a command repeats the run on the same cluster, or on an equal temporary cluster.
+func (c *onCluster) clusterFlags() flags {
+	if c.Dir != "" {
+		return append(c.layoutFlags(), "--dir", c.Dir)
+	}
+	return c.layoutFlags()
+}
+
 // usualRate is the default of --rate for a cluster of real processes.
 const usualRate = 20
 
