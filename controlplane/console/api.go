@@ -276,7 +276,7 @@ func (p *apiPage) forms(here string, functions []option) {
 	}
 	p.Deploy = form{
 		As:         p.as,
-		Operations: []string{"apigateway create-deployment"}, Submit: "Deploy", Next: here + "#stages",
+		Operations: []string{"apigateway create-deployment"}, Submit: "Deploy", Next: apiRef(id, "").URL + "?stage={stage_name}#stages",
 		Fields: []field{
 			hidden("rest_api_id", id),
 			{
@@ -290,27 +290,21 @@ func (p *apiPage) forms(here string, functions []option) {
 			{Name: "description", Label: "Deployment description"},
 		},
 	}
-	p.DeleteResource = p.remove("delete-resource", here, field{
-		Name:    "resource_id",
-		Label:   "Resource, with those below it",
-		Kind:    "choice",
-		Options: p.Removable(),
-	})
+	p.DeleteResource = form{
+		As:         p.as,
+		Operations: []string{"apigateway delete-resource"},
+		Submit:     "Delete",
+		Next:       here,
+		Confirm:    confirmDeletion("the resource " + chosenObject + " and the resources below it"),
+		Fields:     []field{hidden("rest_api_id", id), choice("resource_id", "Resource, with those below it", p.Removable()...)},
+	}
 	p.Delete = form{
 		As:         p.as,
 		Operations: []string{"apigateway delete-rest-api"},
 		Submit:     "Delete API",
 		Next:       Prefix + "apis",
-		Danger:     true,
+		Confirm:    confirmDeletion("the API " + cmp.Or(p.GetName(), id)),
 		Fields:     []field{hidden("rest_api_id", id)},
-	}
-}
-
-// remove returns the form that deletes a part of the API.
-func (p *apiPage) remove(command, here string, which ...field) form {
-	return form{
-		As: p.as, Operations: []string{"apigateway " + command}, Submit: "Delete", Next: here, Danger: true,
-		Fields: append([]field{hidden("rest_api_id", p.GetId())}, which...),
 	}
 }
 

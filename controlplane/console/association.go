@@ -73,6 +73,8 @@ func (v *visit) associationsOf(api *apigatewayv1.RestApi, vpcs []vpc, here strin
 			continue
 		}
 		a.findIn(vpcs)
+		a.Disassociate.Submit = "Disassociate"
+		a.Disassociate.Confirm = "Disassociate the endpoint " + a.Endpoint.String() + "? Its DNS name for this API will stop resolving."
 		if every := a.Progress.renewal(); every != 0 && panel.Every != often {
 			panel.Every = every
 		}

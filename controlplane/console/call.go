@@ -83,9 +83,10 @@ type outcome struct {
 	// Refused is set if an edge refused the call and can explain why.
 	Refused *decision
 	Failed  string
-	// From, Host and Stage are the parameters of the link to the "Why?" diagnosis page. The link is shown
+	// From, Method, URL and Stage are the parameters of the link to the "Why?" diagnosis page. The link is shown
 	// if the call got no response or a server error.
-	From, Host, Stage string
+	From, Method, URL, Stage string
+	Host                     string
 }
 
 // OK reports whether the request has succeeded. A redirect is neither a success nor an error.
@@ -137,6 +138,8 @@ func (v *visit) try() error {
 		request.Header.Add(name, strings.TrimSpace(value))
 	}
 	request.Host = cmp.Or(request.Header.Get("Host"), request.Host)
+	o.Method = request.Method
+	o.URL = target
 	o.Command = curl(from, request, r.PostFormValue("body"))
 	if v.proxy() == "" {
 		return apierr.Unsupported("This node cannot connect into VPCs. Run this command instead: %s", o.Command)

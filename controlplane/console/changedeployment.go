@@ -48,8 +48,8 @@ type missingDeployment struct {
 // deploymentCheck finds the writes that need a deployment.
 type deploymentCheck struct {
 	read DeploymentReader
-	// lastSettings maps an API's ID to the last known version that changed the API's settings.
-	lastSettings map[string]uint64
+	// superseded holds the writes after which an API's settings were changed again before any deployment.
+	superseded map[*adminv1.AuditEvent]bool
 	// unequal caches the result of unequalSettings by API and deployment.
 	unequal map[[2]string][]string
 }
@@ -57,10 +57,17 @@ type deploymentCheck struct {
 // newDeploymentCheck returns a check for some of the events, which must be in ascending order.
 func (v *visit) newDeploymentCheck(events []*adminv1.AuditEvent) (*deploymentCheck, error) {
 	read, err := v.deploymentReader()
-	c := &deploymentCheck{read: read, lastSettings: map[string]uint64{}, unequal: map[[2]string][]string{}}
+	c := &deploymentCheck{read: read, superseded: map[*adminv1.AuditEvent]bool{}, unequal: map[[2]string][]string{}}
+	undeployed := map[string]*adminv1.AuditEvent{}
 	for _, e := range events {
-		if edit := editOf(e); edit.settings {
-			c.lastSettings[edit.api] = e.GetIndex()
+		switch edit := editOf(e); {
+		case edit.deployment:
+			delete(undeployed, edit.api)
+		case edit.settings:
+			if earlier := undeployed[edit.api]; earlier != nil {
+				c.superseded[earlier] = true
+			}
+			undeployed[edit.api] = e
 		}
 	}
 	return c, err
@@ -85,10 +92,10 @@ func (c *deploymentCheck) missing(e *adminv1.AuditEvent) *missingDeployment {
 		served = slices.DeleteFunc(served, func(d ServedDeployment) bool { return d.Stage != edit.stage })
 	}
 	older := slices.DeleteFunc(slices.Clone(served), func(d ServedDeployment) bool { return d.Version >= e.GetIndex() })
-	if len(older) == 0 {
-		return nil
-	}
 	if edit.parts || edit.deployment {
+		if len(older) == 0 {
+			return nil
+		}
 		return notServedBy(older, served, "")
 	}
 	// The audit log does not say which setting changed. Some settings, such as the name, need no deployment.
@@ -104,7 +111,7 @@ func (c *deploymentCheck) missing(e *adminv1.AuditEvent) *missingDeployment {
 	switch {
 	case len(lacking) > 0:
 		return notServedBy(lacking, served, " The saved and the deployed API differ in: "+strings.Join(slices.Compact(settings), ", ")+".")
-	case c.lastSettings[edit.api] > e.GetIndex() && !changesDNS:
+	case c.superseded[e] && !changesDNS:
 		return &missingDeployment{"Superseded", "The API's settings were changed again before any deployment. " +
 			"If this change needed a deployment, as a resource policy does, it has had no effect."}
 	}

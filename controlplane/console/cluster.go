@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -54,18 +55,6 @@ func (o overview) IsSupervised() bool { return len(o.supervised.Members) > 0 }
 // KnowsPlaces reports whether Edges and Resolvers come from a leader.
 func (o overview) KnowsPlaces() bool { return condition.KnowsPlaces(o.StatusResponse) }
 
-// On returns the command with the word "leader" replaced by the current leader's name. A browser that gets no
-// response sends its request again. With the name fixed, the second request cannot harm the next leader.
-func (o offer) On(leader string) string {
-	words := strings.Fields(o.Command)
-	for i, word := range words {
-		if word == "leader" && leader != "" {
-			words[i] = leader
-		}
-	}
-	return strings.Join(words, " ")
-}
-
 // commonOffers apply to every cluster. processOffers apply only to a cluster that has a supervisor.
 var (
 	commonOffers = []offer{
@@ -90,7 +79,9 @@ func (v *visit) cluster() error {
 	if err != nil {
 		return err
 	}
-	page.Traffic.load(v.clusterTraffic)
+	limited, cancel := context.WithTimeout(v.ctx, trafficPatience)
+	defer cancel()
+	page.Traffic.load(func() (clusterTraffic, error) { return v.clusterTraffic(limited) })
 	every := often
 	if page.IsSupervised() {
 		// An election takes about a second.
@@ -172,9 +163,12 @@ func (o *overview) supervise(v *visit) {
 	o.Faults = nil
 	for _, f := range s.Faults {
 		left := "until it is cleared"
-		if f.Renewed {
+		switch {
+		case f.IsEnding:
+			left = "being cleared"
+		case f.Renewed:
 			left = "while its command runs"
-		} else if f.LeftMS > 0 {
+		case f.LeftMS > 0:
 			left = "for " + progress.For(time.Duration(f.LeftMS)*time.Millisecond)
 		}
 		o.Faults = append(o.Faults, inForce{f.ID, f.Fault, left, describeHits(f.Hits, f.HitsIncomplete)})

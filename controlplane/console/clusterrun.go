@@ -7,9 +7,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kballard/go-shellquote"
+
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/faults"
-	"github.com/posternhq/postern/internal/display/condition"
 	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/supervision"
@@ -19,18 +20,24 @@ import (
 // done is the result of a command.
 type done struct {
 	Command string
+	// Notes holds what the command would print besides its result.
+	Notes []string
 	// Silent maps each process that did not confirm the command to the reason.
 	Silent map[string]string
 }
 
 // run executes the command behind a button, with the same effect as in a terminal.
 func (v *visit) run() error {
+	v.actOnce()
 	command := v.r.PostFormValue("command")
 	words := strings.Fields(command)
-	if text := strings.TrimSpace(v.r.PostFormValue("fault")); command == "" && text != "" {
-		// Pass the fault's text as a single argument, because a selector can contain any characters, including spaces.
-		words = []string{"fault", "add", text, "--for", v.r.PostFormValue("for")}
-		command = "fault add " + quoteFault(text) + " --for " + v.r.PostFormValue("for")
+	if text := v.r.PostFormValue("fault"); command == "" && text != "" {
+		typed, err := shellquote.Split(text)
+		if err != nil {
+			return apierr.BadRequest("The fault can't be read: %v. Quote its words as in a shell.", err)
+		}
+		words = slices.Concat([]string{"fault", "add"}, typed, []string{"--for", v.r.PostFormValue("for")})
+		command = wording.ShellWords(words)
 	}
 	said := done{Command: command}
 	if err := v.carryOut(words, &said); err != nil {
@@ -46,16 +53,7 @@ func (v *visit) run() error {
 	return v.part(http.StatusOK, "cluster", "ran", said)
 }
 
-// quoteFault puts the text of a fault in quotes if a shell would otherwise change any of its words.
-func quoteFault(text string) string {
-	if slices.ContainsFunc(strings.Fields(text), func(word string) bool { return wording.ShellWord(word) != word }) {
-		return wording.ShellWord(text)
-	}
-	return text
-}
-
-// carryOut runs a command. A command whose goal is already reached succeeds, because a browser repeats a request whose
-// connection breaks, and the command itself often breaks it: the cluster's address moves its clients to healthy nodes.
+// carryOut runs a command.
 func (v *visit) carryOut(words []string, said *done) error {
 	if len(words) < 2 {
 		return apierr.BadRequest("The command is missing")
@@ -87,13 +85,6 @@ func (v *visit) carryOut(words []string, said *done) error {
 	return apierr.BadRequest("%.80q can't be done here", strings.Join(words, " "))
 }
 
-// hasEnded reports whether a process has exited.
-func (v *visit) hasEnded(name []string) bool {
-	var s supervised
-	return v.supervisor().ReadStatus(v.ctx, &s) == nil &&
-		slices.ContainsFunc(s.Members, func(p process) bool { return slices.Equal(name, []string{p.Name}) && p.State == condition.Ended })
-}
-
 // order sends a command to the supervisor.
 func (v *visit) order(verb string, targets []string) error {
 	if v.cfg.Supervisor == nil {
@@ -110,7 +101,7 @@ func (v *visit) order(verb string, targets []string) error {
 	default:
 		_, err = v.supervisor().Apply(v.ctx, supervision.Operation(verb), targets...)
 	}
-	if err != nil && (verb != "kill" || !v.hasEnded(targets)) {
+	if err != nil {
 		return apierr.FailedPrecondition(apierr.Conflict("%v", err))
 	}
 	return nil
@@ -126,7 +117,7 @@ func (v *visit) addFault(words []string, said *done) error {
 		}
 		words = slices.Delete(slices.Clone(words), i, i+2)
 	}
-	wanted, err := fault.Parse(strings.Join(words, " "))
+	wanted, err := fault.ParseArguments(words)
 	switch {
 	case err != nil:
 		return apierr.BadRequest("%v", err)
@@ -135,15 +126,22 @@ func (v *visit) addFault(words []string, said *done) error {
 	}
 	added, err := v.faults().Add(v.ctx, wanted, lasts)
 	said.Silent = added.Silent
+	if added.Replaced != "" {
+		said.Notes = append(said.Notes, fault.ReplacementNote(added.Replaced))
+	}
+	if added.CountsSeparately {
+		said.Notes = append(said.Notes, fault.SeparateCountsNote(wanted))
+	}
 	return err
 }
 
-// clearFaults clears the faults with the given IDs, or all faults if ids is empty.
+// clearFaults clears the faults with the given IDs, or all faults if ids is empty. It ignores a fault that has ended
+// since the page was shown.
 func (v *visit) clearFaults(ids []string, said *done) error {
 	cleared, err := v.faults().Clear(v.ctx, ids...)
 	said.Silent = cleared.Silent
-	if err == nil || v.cfg.Supervisor == nil {
-		return err
+	if err == nil {
+		return nil
 	}
 	remaining := v.withoutInactiveFaults(ids)
 	switch len(remaining) {

@@ -13,16 +13,14 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// strictSupervisor has an exited node n1, a node n2 that it cannot kill, and the active fault 2. Like the real
-// supervisor, it refuses to kill a process that has exited, and to clear a fault that is not active.
+// strictSupervisor has the active fault 2. Like the real supervisor, it refuses to clear a fault that is not active.
 type strictSupervisor struct {
 	cleared []string
 }
 
 func (s *strictSupervisor) Call(_ context.Context, method, _ string, in, out any) error {
 	if method == http.MethodGet {
-		return json.Unmarshal([]byte(`{"members": [{"name": "n1", "state": "ended"}, {"name": "n2", "state": "running"}],
-			"faults": [{"id": "2", "fault": "links n1 n2 blackhole"}]}`), out)
+		return json.Unmarshal([]byte(`{"faults": [{"id": "2", "fault": "links n1 n2 blackhole"}]}`), out)
 	}
 	if unwanted, _ := in.(supervision.Unwanted); slices.Equal(unwanted.IDs, []string{"2"}) {
 		s.cleared = unwanted.IDs
@@ -31,14 +29,15 @@ func (s *strictSupervisor) Call(_ context.Context, method, _ string, in, out any
 	return errors.New("refused")
 }
 
+func (*strictSupervisor) Dir() string { return "cluster" }
+
 func (*strictSupervisor) DirFlag() string { return "" }
 
-func TestRepeatedCommandsSucceed(t *testing.T) {
+func TestClearingIgnoresEndedFaults(t *testing.T) {
 	for command, want := range map[string]struct {
 		fails   bool
 		cleared []string
 	}{
-		"cluster kill n1": {},
 		"cluster kill n2": {fails: true},
 		"fault clear 1":   {},
 		"fault clear 1 2": {cleared: []string{"2"}},

@@ -21,11 +21,8 @@ type clusterTraffic struct {
 }
 
 // clusterTraffic prefers the supervisor's history to the edges' own counts, which vanish with their processes.
-func (v *visit) clusterTraffic() (clusterTraffic, error) {
-	ctx, cancel := context.WithTimeout(v.ctx, trafficPatience)
-	defer cancel()
+func (v *visit) clusterTraffic(ctx context.Context) (clusterTraffic, error) {
 	if v.cfg.Supervisor != nil {
-		// A supervisor of an older release has no history.
 		if h, err := v.supervisor().ReadHistory(ctx); err == nil {
 			now := time.Now()
 			return clusterTraffic{newHistoryChart(h, h.Requests, now), new(newHistoryChart(h, h.Writes, now))}, nil

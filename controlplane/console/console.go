@@ -9,6 +9,7 @@
 //   - overview.go shows the first page, and exampleapi.go creates the example API that it offers.
 //   - form.go turns forms into calls, submit.go makes the calls, and command.go turns them into AWS CLI
 //     commands.
+//   - elementid.go gives rows, forms and options the IDs by which they survive a refresh.
 //   - apis.go and api.go show APIs, with every step from creating an endpoint to making a call.
 //     policy.go and call.go implement panels of that page.
 //   - method.go and stage.go show a method and a stage, with forms that edit.go builds. openapi.go

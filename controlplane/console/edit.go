@@ -2,9 +2,12 @@ package console
 
 import (
 	"maps"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/posternhq/postern/controlplane/apierr"
 )
 
 // editor builds the forms that change one API Gateway object, such as a method or a stage.
@@ -12,6 +15,8 @@ type editor struct {
 	as user
 	// object is the object's name in the AWS CLI, such as "integration-response".
 	object string
+	// name is the object as the user knows it, such as "the stage prod".
+	name string
 	// key holds the hidden fields that identify the object.
 	key []field
 	// next is the page to show after a change.
@@ -20,14 +25,17 @@ type editor struct {
 
 // form returns a form that makes one call about the object. verb is "put", "update" or "delete".
 func (e editor) form(verb, submit string, fields ...field) form {
-	return form{
+	f := form{
 		As:         e.as,
 		Operations: []string{"apigateway " + verb + "-" + e.object},
 		Fields:     slices.Concat(e.key, fields),
 		Submit:     submit,
 		Next:       e.next,
-		Danger:     verb == "delete",
 	}
+	if verb == "delete" {
+		f.Confirm = confirmDeletion(e.name)
+	}
+	return f
 }
 
 // replace returns a form that replaces settings of the object. The Name of each setting is the path of its
@@ -71,17 +79,16 @@ type entryRow struct {
 
 // table returns the table for one of the object's maps.
 func (e editor) table(kind entryKind, entries map[string]string) entryTable {
-	const op, path = "patch_operations.0.op", "patch_operations.0.path"
+	const op, path = "patch_operations.0.op", entryPathField
 	t := entryTable{entryKind: kind}
+	var existing []field
 	for _, key := range slices.Sorted(maps.Keys(entries)) {
 		value := kind.Value.showing(entries[key])
 		value.Name = kind.path + "/" + escapePointer(key)
-		t.Rows = append(t.Rows, entryRow{
-			Key:    key,
-			Value:  value.Shown(),
-			Edit:   e.replace("Save "+kind.Noun, value),
-			Delete: e.form("update", "Delete", hidden(op, "remove"), hidden(path, value.Name)),
-		})
+		remove := e.form("update", "Delete", hidden(op, "remove"), hidden(path, value.Name))
+		remove.Confirm = confirmDeletion("the " + kind.Noun + " " + key)
+		t.Rows = append(t.Rows, entryRow{Key: key, Value: value.Shown(), Edit: e.replace("Save "+kind.Noun, value), Delete: remove})
+		existing = append(existing, hidden(existingKeyField, key))
 	}
 	key := kind.Key
 	key.Name = path
@@ -89,7 +96,25 @@ func (e editor) table(kind entryKind, entries map[string]string) entryTable {
 	value := kind.Value
 	value.Name = "patch_operations.0.value"
 	t.Add = e.form("update", "Add "+kind.Noun, hidden(op, kind.addOp), hidden(path, kind.path+"/"), key, value)
+	t.Add.Fields = append(t.Add.Fields, existing...)
 	return t
+}
+
+const (
+	// entryPathField has two values in the form that adds an entry: the path of the map, and the key that the user has typed.
+	entryPathField = "patch_operations.0.path"
+	// existingKeyField lists the keys that the page has shown beside that form.
+	existingKeyField = "_existing"
+)
+
+// checkNewKey rejects a form that adds an entry under an existing key. API Gateway would overwrite the entry's value.
+func checkNewKey(values url.Values) error {
+	if path := values[entryPathField]; len(path) == 2 {
+		if key := strings.TrimSpace(path[1]); slices.Contains(values[existingKeyField], key) {
+			return apierr.Conflict("%s exists already. Edit that entry to change its value.", key)
+		}
+	}
+	return nil
 }
 
 // choice returns a field whose value is one of the options.

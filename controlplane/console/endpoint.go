@@ -71,10 +71,6 @@ func (v *visit) endpoint() error {
 	if f.Title != id {
 		f.Subtitle = id
 	}
-	if e.GetState() == "pending" {
-		// The state changes with time, not with a write.
-		f.Every = often
-	}
 	return v.show("endpoint", f)
 }
 

@@ -23,6 +23,7 @@ const (
 // createExample creates and deploys the example API, and an endpoint through which the default VPC can call
 // it. It tries the steps in a dry run first. If a step fails even so, it deletes the API again.
 func (v *visit) createExample() error {
+	v.actOnce()
 	// Finish even if the browser disconnects, so that no half of the example remains.
 	detached := context.WithoutCancel(v.ctx)
 	ctx, cancel := context.WithTimeout(detached, examplePatience)

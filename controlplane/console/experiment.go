@@ -4,6 +4,7 @@ import (
 	"html/template"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/internal/display/wording"
 )
 
 // experiment shows the report of the cluster's latest experiment, which may still be running.
@@ -21,9 +22,9 @@ func (v *visit) experiment() error {
 	report := template.HTML(latest.Page) // The report is trusted, as explained above.
 	page := frame{Title: "Experiment", Every: seldom, Data: struct {
 		Running, Died bool
-		DirFlag       string
+		DirFlag, Dir  string
 		Report        template.HTML
-	}{latest.Running, latest.Died, v.cfg.Supervisor.DirFlag(), report}}
+	}{latest.Running, latest.Died, v.cfg.Supervisor.DirFlag(), wording.ShellWord(v.cfg.Supervisor.Dir()), report}}
 	page.Crumbs = []ref{{Label: "Cluster", URL: Prefix + "cluster"}}
 	if latest.Title != "" {
 		page.Title = latest.Title

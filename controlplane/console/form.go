@@ -30,12 +30,18 @@ type form struct {
 	Title  string
 	Fields []field
 	Submit string
-	// Next is the page to show after the form is submitted. {name} is replaced by that field of the last
-	// response.
+	// Next is the page to show after the form is submitted. {name} is replaced by that field of the form, or
+	// else of the last response.
 	Next string
-	// Danger marks a form whose effect cannot be undone.
-	Danger bool
+	// Confirm is the question that the user must confirm, if the form destroys something. It names the object. The browser
+	// replaces chosenObject with the option that the user has chosen.
+	Confirm string
 }
+
+const chosenObject = "{choice}"
+
+// confirmDeletion returns the Confirm of a form that deletes an object, such as "the stage prod".
+func confirmDeletion(object string) string { return "Delete " + object + "? This can’t be undone." }
 
 // field is an input of a form. Its name is the path of a request field, as named in the .proto files, such
 // as endpoint_configuration.types. In a path, a list of messages is followed by an index, and a map by a
@@ -59,16 +65,6 @@ type option struct {
 }
 
 func hidden(name, value string) field { return field{Name: name, Value: value, Kind: "hidden"} }
-
-// ID returns the HTML id that links the field to its label.
-func (f field) ID() string {
-	return "f-" + strings.Map(func(r rune) rune {
-		if r >= 'a' && r <= 'z' || r >= '0' && r <= '9' {
-			return r
-		}
-		return '-'
-	}, strings.ToLower(f.Name))
-}
 
 // values returns the values that a browser would submit if the user changed nothing. An empty required
 // field gets its name in upper case as a placeholder.
@@ -293,6 +289,10 @@ func (v *visit) do() error {
 	if err != nil {
 		return err
 	}
+	if err := checkNewKey(v.r.PostForm); err != nil {
+		return err
+	}
+	v.actOnce()
 	answer, err := v.submit(calls)
 	if err != nil {
 		return err
@@ -301,9 +301,13 @@ func (v *visit) do() error {
 	if !strings.HasPrefix(next, Prefix) {
 		next = Prefix
 	}
+	for name := range v.r.PostForm {
+		next = strings.ReplaceAll(next, "{"+name+"}", url.QueryEscape(v.r.PostForm.Get(name)))
+	}
 	if next = fill(next, answer); v.inPlace() && v.isShown(next) {
-		// This event makes console.js reload the page.
-		v.w.Header().Set("HX-Trigger", "postern-done")
+		// This event makes console.js reload the page from its new address.
+		page, _, _ := strings.Cut(next, "#")
+		v.w.Header().Set("HX-Trigger", `{"postern-done":{"page":`+strconv.QuoteToASCII(page)+`}}`)
 		return v.part(http.StatusOK, "form", "done", v.warnings)
 	}
 	v.remember(v.warnings)
@@ -311,11 +315,20 @@ func (v *visit) do() error {
 	return nil
 }
 
-// isShown reports whether the browser shows the page already.
+// isShown reports whether the browser shows the page already, perhaps with other values of its parameters.
 func (v *visit) isShown(page string) bool {
-	shown, err := url.Parse(v.r.Header.Get("HX-Current-URL"))
-	page, _, _ = strings.Cut(page, "#")
-	return err == nil && shown.RequestURI() == page
+	shown, errShown := url.Parse(v.r.Header.Get("HX-Current-URL"))
+	next, errNext := url.Parse(page)
+	if errShown != nil || errNext != nil || shown.Path != next.Path {
+		return false
+	}
+	// Dropping a parameter, such as "create", removes the form together with its result.
+	for name := range shown.Query() {
+		if !next.Query().Has(name) {
+			return false
+		}
+	}
+	return true
 }
 
 // fill replaces each {name} in next with that field of the response, or of the only message inside the

@@ -320,7 +320,7 @@ func (k kind) show(v *visit) error {
 			Fields:     append(slices.Clone(of), field{Name: k.member, Label: k.Title, Kind: "choice", Options: choices}),
 			Submit:     "Delete",
 			Next:       here,
-			Danger:     true,
+			Confirm:    confirmDeletion(chosenObject),
 		}
 	}
 	f.Data = struct {

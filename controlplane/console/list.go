@@ -37,6 +37,8 @@ type list struct {
 	Name    string
 	Columns []column
 	Rows    [][]cell
+	// IDs holds the HTML ID of each row.
+	IDs []string
 	// Empty is the sentence that is shown if the table has no rows at all.
 	Empty string
 	// Filter is the search text, and FilterParameter the name of its query parameter.
@@ -103,6 +105,7 @@ func (v *visit) newList(name string, columns []string, rows [][]cell, empty stri
 	l.First = (page-1)*pageSize + 1
 	l.Last = min(page*pageSize, l.Found)
 	l.Rows = rows[l.First-1 : l.Last]
+	l.IDs = rowIDs(name, l.Rows)
 	if page > 1 {
 		l.Previous = with("page", strconv.Itoa(page-1))
 	}

@@ -143,14 +143,19 @@ func (v *visit) traceOnMap(p *mapPage, api *apigatewayv1.RestApi, endpoints []*e
 	if err != nil {
 		return err
 	}
-	r, err := v.chooseRequest(api, v.r.FormValue("stage"), v.r.FormValue("method"), routes)
+	chosen := v.r.URL.Query()
+	if listedFor := chosen.Get("listed-for"); listedFor != "" && listedFor != api.GetId() {
+		// The user has chosen another API, and the form still contains the previous API's stage, method and name.
+		chosen = nil
+	}
+	r, err := v.chooseRequest(api, chosen.Get("stage"), chosen.Get("method"), routes)
 	if err != nil {
 		return err
 	}
-	if asked := v.r.FormValue("stage"); asked != "" && r.stage != "" && asked != r.stage {
+	if asked := chosen.Get("stage"); asked != "" && r.stage != "" && asked != r.stage {
 		p.Unknown = append(p.Unknown, fmt.Sprintf("The API has no stage %.80q. The map shows the stage %s instead.", asked, r.stage))
 	}
-	if asked := v.r.FormValue("method"); asked != "" && r.method != "" && asked != r.method {
+	if asked := chosen.Get("method"); asked != "" && r.method != "" && asked != r.method {
 		p.Unknown = append(p.Unknown, fmt.Sprintf("The method %.80q is not deployed. The map shows %s instead.", asked, r.method))
 	}
 	choices := func(values []string, chosen string) (list []option) {
@@ -168,17 +173,17 @@ func (v *visit) traceOnMap(p *mapPage, api *apigatewayv1.RestApi, endpoints []*e
 	for _, name := range slices.Concat(r.names, r.endpointNames) {
 		hosts = appendDistinct(hosts, name.Host)
 	}
-	if asked := v.r.FormValue("name"); asked != "" && r.stage != "" && !slices.Contains(hosts, asked) {
+	if asked := chosen.Get("name"); asked != "" && r.stage != "" && !slices.Contains(hosts, asked) {
 		p.Unknown = append(p.Unknown, fmt.Sprintf("The map cannot call the stage by the name %.120q, and chooses another name.", asked))
 	}
 	p.Stages = choices(r.stages, r.stage)
 	p.Methods = choices(r.methods, r.method)
-	p.Names = choices(slices.Compact(hosts), v.r.FormValue("name"))
+	p.Names = choices(slices.Compact(hosts), chosen.Get("name"))
 	if p.Caller == nil {
 		return nil
 	}
 	client := access.Sender{Name: p.Caller.ID, Subnet: p.Subnet, Groups: p.Groups, HasNewGroup: p.HasNewGroup, Signer: p.Signer}
-	trace, err := v.traceRequest(r, client, v.r.FormValue("name"))
+	trace, err := v.traceRequest(r, client, chosen.Get("name"))
 	if err == nil {
 		p.Trace = newMapTrace(trace)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/url"
 	"slices"
+	"unicode"
 
 	"github.com/posternhq/postern/controlplane/console/layout"
 )
@@ -42,22 +43,27 @@ type mapBox struct {
 func (b mapBox) KindName() string { return mapKindNames[b.Kind] }
 
 // Caption returns the box's second line.
-func (b mapBox) Caption() string { return cmp.Or(b.Note, b.KindName()) }
+func (b mapBox) Caption() string { return b.fitted(cmp.Or(b.Note, b.KindName()), 6) }
 
 // ShortLabel returns as much of the label as fits into the box. The box's tooltip contains the whole label.
-func (b mapBox) ShortLabel() string {
+func (b mapBox) ShortLabel() string { return b.fitted(b.Label(), 8) }
+
+// fitted shortens a line of the box, whose Latin letters have the given width in pixels.
+func (b mapBox) fitted(label string, letterWidth int) string {
 	const (
-		iconWidth   = 44
-		letterWidth = 8
+		iconWidth = 44
 		// firstWideRune is the first of the East Asian characters, which are twice as wide as Latin letters.
 		firstWideRune = 0x1100
 	)
 	room := b.Width - iconWidth
-	label := b.Label()
 	for i, r := range label {
 		room -= letterWidth
-		if r >= firstWideRune {
+		switch {
+		case r >= firstWideRune:
 			room -= letterWidth
+		case unicode.IsDigit(r) || unicode.IsUpper(r):
+			// IDs consist mostly of digits, which are wider than the average letter.
+			room -= 2
 		}
 		if room < 0 {
 			return label[:i] + "…"

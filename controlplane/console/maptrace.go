@@ -65,6 +65,8 @@ type mapPath struct {
 	Problem string
 	// NearMisses lists the changes to the request with which the refusing policy would allow it.
 	NearMisses []policy.NearMiss
+	// isRefusedByEndpoint is true if the endpoint's policy has refused the request.
+	isRefusedByEndpoint bool
 }
 
 func newMapPath(path *access.Path) *mapPath {
@@ -78,6 +80,7 @@ func newMapPath(path *access.Path) *mapPath {
 	for _, evidence := range path.GetRefusal().GetPolicies() {
 		if evidence.GetDecided() {
 			p.NearMisses = append(p.NearMisses, evidenceOf(evidence).NearMisses...)
+			p.isRefusedByEndpoint = evidence.GetKind() == "endpoint"
 		}
 	}
 	return p
@@ -171,6 +174,10 @@ func (p *mapPath) locate(g *mapGraph, caller *mapObject) []string {
 			if next = g.find(hop.GetSubject(), mapAPI); next != nil && destination != nil && !slices.Contains(stops, destination.ID) {
 				// An endpoint refuses a public API before any network hop is reported.
 				stops = append(stops, destination.ID)
+			}
+		case hopkind.Policies:
+			if hop == p.Reason && p.isRefusedByEndpoint {
+				next = destination
 			}
 		case reach.KindLink:
 			next = g.find(hop.GetSubject(), mapLink)

@@ -109,7 +109,14 @@ func (v *visit) method() error {
 	self := methodRef(id, resource.GetId(), verb, resource.GetPath())
 	edit := func(object string, key ...field) editor {
 		method := []field{hidden("rest_api_id", id), hidden("resource_id", resource.GetId()), hidden("http_method", verb)}
-		return editor{as: v.User, object: object, key: append(method, key...), next: self.URL}
+		name := "the " + strings.ReplaceAll(object, "-", " ")
+		for _, status := range key {
+			name += " " + status.Value
+		}
+		if object != "method" {
+			name += " of"
+		}
+		return editor{as: v.User, object: object, name: name + " " + self.ID, key: append(method, key...), next: self.URL}
 	}
 	in := m.GetMethodIntegration()
 	page := methodPage{

@@ -116,7 +116,7 @@ func TestStagePage(t *testing.T) {
 	page = b.submit(page, "Deploy", nil)
 	b.mustShow(b.get(stage+"/export?format=yaml"), "/carts:", "/orders:")
 
-	first := regexp.MustCompile(`<option value="(\w+)">[^<]*first release`).FindStringSubmatch(page)
+	first := regexp.MustCompile(`<option id="\w+" value="(\w+)">[^<]*first release`).FindStringSubmatch(page)
 	if first == nil {
 		t.Fatalf("the page does not offer the first deployment:\n%s", page)
 	}

@@ -41,6 +41,7 @@ func (v *visit) importDefinition() error {
 	if err != nil {
 		return err
 	}
+	v.actOnce()
 	failOnWarnings := v.r.PostFormValue("fail_on_warnings") == "true"
 	var api *apigatewayv1.RestApi
 	if id := v.r.FormValue("api"); id != "" {

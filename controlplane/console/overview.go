@@ -67,7 +67,12 @@ func (v *visit) overviewPage() error {
 	page := &overviewPage{}
 	var loading sync.WaitGroup
 	loading.Go(func() { page.Cluster.load(v.clusterState) })
-	loading.Go(func() { page.Traffic.load(func() (trafficChart, error) { return v.trafficChart(limited) }) })
+	loading.Go(func() {
+		page.Traffic.load(func() (trafficChart, error) {
+			traffic, err := v.clusterTraffic(limited)
+			return traffic.Requests, err
+		})
+	})
 	loading.Go(func() { page.Refusals.load(v.latestRefusals) })
 	loading.Go(func() { page.Propagating.load(v.propagatingChanges) })
 	loading.Go(func() { page.Check.load(v.checkProject) })

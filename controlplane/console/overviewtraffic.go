@@ -40,6 +40,8 @@ type trafficChart struct {
 	Elections   []faultBand
 	// Unreached names the edges whose requests are missing.
 	Unreached string
+	// IsFromEdges is true if the counts are those that the running edges remember.
+	IsFromEdges bool
 }
 
 type trafficBar struct {
@@ -60,6 +62,7 @@ func (v *visit) trafficChart(ctx context.Context) (trafficChart, error) {
 	}
 	now := time.Now()
 	chart := newTrafficChart(answer.GetTraffic().GetIntervals(), now)
+	chart.IsFromEdges = true
 	chart.Faults = newFaultBands(answer.GetTraffic().GetOutages(), now)
 	if unreached := answer.GetUnreached(); len(unreached) > 0 {
 		chart.Unreached = progress.Names(slices.Sorted(maps.Keys(unreached)), 4)

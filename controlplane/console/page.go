@@ -2,8 +2,10 @@ package console
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
+	"crypto/rand"
 	"crypto/sha256"
 	"embed"
 	"encoding/hex"
@@ -25,6 +27,7 @@ import (
 	"github.com/posternhq/postern/controlplane/envelope"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
+	apigatewayv2v1 "github.com/posternhq/postern/proto/postern/apigatewayv2/v1"
 	awsv1 "github.com/posternhq/postern/proto/postern/aws/v1"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )
@@ -42,7 +45,7 @@ type visit struct {
 	User user
 	// Elsewhere is nil unless the page's list is empty here, but not in another account or region.
 	Elsewhere *elsewhere
-	// mu guards version, warnings and denied, so that a page can make calls concurrently.
+	// mu guards the next four fields, so that a page can make calls concurrently.
 	mu sync.Mutex
 	// version is the newest version in any response so far. The page is at least that recent.
 	version uint64
@@ -50,6 +53,8 @@ type visit struct {
 	warnings []string
 	// denied describes the content that the page omits because the user may not see it.
 	denied []string
+	// showsPending is true if a response contains an object whose state will change with time, and so without a write.
+	showsPending bool
 
 	gateway apigatewayv1.ApiGatewayClient
 	ec2     ec2v1.EC2Client
@@ -68,7 +73,25 @@ func (v *visit) Invoke(ctx context.Context, method string, request, answer any, 
 		}
 	}
 	v.warnings = append(v.warnings, md[envelope.Warning]...)
+	v.showsPending = v.showsPending || hasPendingObject(answer)
 	return err
+}
+
+// hasPendingObject reports whether a response contains an object that is being created or deleted.
+func hasPendingObject(response any) bool {
+	switch r := response.(type) {
+	case *ec2v1.DescribeVpcEndpointsResponse:
+		return slices.ContainsFunc(r.GetVpcEndpoints(), func(e *ec2v1.VpcEndpoint) bool { return isPending(e.GetState()) })
+	case *apigatewayv1.GetVpcLinksResponse:
+		return slices.ContainsFunc(r.GetItem(), func(l *apigatewayv1.VpcLink) bool { return isPending(l.GetStatus()) })
+	case *apigatewayv2v1.GetVpcLinksResponse:
+		return slices.ContainsFunc(r.GetItems(), func(l *apigatewayv2v1.VpcLink) bool { return isPending(l.GetVpcLinkStatus()) })
+	}
+	return false
+}
+
+func isPending(state string) bool {
+	return strings.EqualFold(state, "pending") || strings.EqualFold(state, "deleting")
 }
 
 // without ignores an access-denied error, so that the page can be shown without the denied part. The page
@@ -149,6 +172,9 @@ func (v *visit) show(name string, f frame) error { return v.answer(http.StatusOK
 
 func (v *visit) answer(status int, name string, f frame) error {
 	f.visit = v
+	if v.showsPending {
+		f.Every = min(often, cmp.Or(f.Every, often))
+	}
 	return v.execute(status, name, "frame", f)
 }
 
@@ -223,6 +249,8 @@ var templates = sync.OnceValue(func() map[string]*template.Template {
 		"clock": func(unixNano int64) string {
 			return time.Unix(0, unixNano).UTC().Format("2006-01-02 15:04:05") + " UTC"
 		},
+		"id":       elementID,
+		"random":   rand.Text,
 		"moment":   moment,
 		"ago":      ago,
 		"plural":   countedInTemplate,

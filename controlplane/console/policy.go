@@ -189,7 +189,11 @@ func (v *visit) compare(api *apigatewayv1.RestApi, stage, live, edited string) *
 	e := &effect{Stage: stage}
 	// The live policy was validated when it was saved.
 	before, _ := v.document(api.GetId(), live)
-	after, err := v.document(api.GetId(), edited)
+	typed, err := parsePolicy(edited)
+	var after *policy.Document
+	if err == nil {
+		after, err = v.normalized(api.GetId(), typed)
+	}
 	if err != nil {
 		e.Errors = []string{strings.TrimPrefix(err.Error(), "policy document: ")}
 		return e
@@ -199,7 +203,8 @@ func (v *visit) compare(api *apigatewayv1.RestApi, stage, live, edited string) *
 		if isPrivate(api) {
 			kind = policy.PrivateResourcePolicy
 		}
-		problems, warnings := lockout.Validate(after, kind, partition.ARN("execute-api", v.User.Region, v.User.Account, api.GetId()))
+		// Validate the text as it is typed, because the problems name their lines.
+		problems, warnings := lockout.Validate(typed, kind, partition.ARN("execute-api", v.User.Region, v.User.Account, api.GetId()))
 		for _, p := range problems {
 			e.Errors = append(e.Errors, p.String())
 		}
@@ -234,6 +239,23 @@ func (v *visit) compare(api *apigatewayv1.RestApi, stage, live, edited string) *
 
 // document parses a policy in the form in which it would be stored. It returns nil if there is no policy.
 func (v *visit) document(api, text string) (*policy.Document, error) {
+	d, err := parsePolicy(text)
+	if err != nil {
+		return nil, err
+	}
+	return v.normalized(api, d)
+}
+
+// normalized returns a policy, which may be nil, in the form in which it would be stored.
+func (v *visit) normalized(api string, d *policy.Document) (*policy.Document, error) {
+	if d == nil {
+		return nil, nil
+	}
+	return policy.Parse(d.Normalize(policy.Target{Region: v.User.Region, Account: v.User.Account, APIID: api}))
+}
+
+// parsePolicy returns nil if there is no policy.
+func parsePolicy(text string) (*policy.Document, error) {
 	if strings.TrimSpace(text) == "" {
 		return nil, nil
 	}
@@ -245,10 +267,7 @@ func (v *visit) document(api, text string) (*policy.Document, error) {
 	if bad, ok := errors.AsType[*policy.Error](err); ok {
 		return nil, errors.New(bad.Problem.String())
 	}
-	if err != nil {
-		return nil, err
-	}
-	return policy.Parse(d.Normalize(policy.Target{Region: v.User.Region, Account: v.User.Account, APIID: api}))
+	return d, err
 }
 
 func exampleOf(w *diff.Witness, api string) *example {

@@ -114,9 +114,6 @@ func TestOverview(t *testing.T) {
 	if got := o.Sentence(); got != "n1 is the leader of 4 nodes. Version 42 is on 199 of 200 edges. Needs attention: edge7." {
 		t.Errorf("the summary is %q, want it to name edge7", got)
 	}
-	if got := (offer{Command: "fault add links leader followers cut"}).On("n2"); got != "fault add links n2 followers cut" {
-		t.Errorf("the button has %q", got)
-	}
 	if sorted, _ := split(edges(11, 1)); sorted[1].GetId() != "edge2" || sorted[10].GetId() != "edge11" {
 		t.Errorf("sorted edges = %v, want numeric order", sorted)
 	}
@@ -206,6 +203,8 @@ type supervisor string
 func (s supervisor) Call(_ context.Context, _, _ string, _, out any) error {
 	return json.Unmarshal([]byte(s), out)
 }
+
+func (supervisor) Dir() string { return "cluster" }
 
 func (supervisor) DirFlag() string { return "" }
 

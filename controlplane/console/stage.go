@@ -164,7 +164,7 @@ func (v *visit) deploymentList(all []*apigatewayv1.Deployment, stage *apigateway
 		}
 		rows = append(rows, []cell{{Ref: ref{Label: d.GetDescription(), ID: d.GetId()}}, {Text: deployedAt(d)}, status})
 	}
-	return v.newList("deployments", []string{"Deployment", "Created", "Status"}, rows, "There are no deployments that you may list.")
+	return v.newList("history", []string{"Deployment", "Created", "Status"}, rows, "There are no deployments that you may list.")
 }
 
 // maxActivatable limits the deployments that the page offers for a rollback.
@@ -172,7 +172,7 @@ const maxActivatable = 100
 
 func (p *stagePage) forms(as user, deployments []*apigatewayv1.Deployment) {
 	key := []field{hidden("rest_api_id", p.API.ID), hidden("stage_name", p.GetStageName())}
-	e := editor{as: as, object: "stage", key: key, next: p.Path}
+	e := editor{as: as, object: "stage", name: "the stage " + p.GetStageName(), key: key, next: p.Path}
 	p.Settings = []field{
 		choice("/*/*/logging/loglevel", "Execution log",
 			option{Value: "OFF", Label: "Off"},

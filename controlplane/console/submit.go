@@ -7,14 +7,31 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/posternhq/postern/controlplane/apierr"
+	"github.com/posternhq/postern/controlplane/envelope"
+	"github.com/posternhq/postern/internal/supervision"
 )
 
 // submitPatience limits the time for all calls of a form. It spans several elections of a leader.
 const submitPatience = time.Minute
+
+// submissionField is the form field that contains a random ID of one submission. A browser that gets no response sends the same
+// ID again, perhaps to another node.
+const submissionField = "_submission"
+
+// actOnce makes the cluster and the supervisor recognize the visit's writes and commands if the submitted form is a repetition.
+// They then return the first response, and change nothing.
+func (v *visit) actOnce() {
+	if id := v.r.PostFormValue(submissionField); id != "" {
+		// The digest is always a valid value of a header.
+		key := elementID(id)
+		v.ctx = supervision.WithKey(metadata.AppendToOutgoingContext(v.ctx, envelope.Invocation, key), key)
+	}
+}
 
 // submit makes the calls of a form in order, and returns the response to the last call.
 //

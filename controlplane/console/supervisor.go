@@ -11,6 +11,8 @@ import (
 // Supervisor runs the processes of a cluster on this machine.
 type Supervisor interface {
 	supervision.Caller
+	// Dir returns the cluster's directory.
+	Dir() string
 	// DirFlag returns the flag, with a leading space, that commands need to find the cluster. It returns ""
 	// if they need none.
 	DirFlag() string
@@ -39,6 +41,7 @@ type heldFault struct {
 	ID, Fault string
 	LeftMS    int64 `json:"left_ms"`
 	Renewed   bool
+	IsEnding  bool `json:"ending"`
 	// Hits is nil if nothing counts the hits.
 	Hits           *int64
 	HitsIncomplete bool `json:"hits_incomplete"`

@@ -22,7 +22,7 @@ type noAnswer struct {
 	Clients []option
 	// These fields hold the user's query. Name is a URL, a host name, an address, or the ID of an endpoint,
 	// interface or API.
-	From, Name, Subnet, Group string
+	From, Name, Method, Subnet, Group string
 
 	// Host is the host name contained in Name.
 	Host        string
@@ -66,6 +66,7 @@ func (v *visit) explainNoAnswer(n *noAnswer) error {
 	in := v.r.URL.Query()
 	n.From = in.Get("from")
 	n.Name = strings.TrimSpace(in.Get("name"))
+	n.Method = strings.ToUpper(strings.TrimSpace(in.Get("method")))
 	n.Subnet = strings.TrimSpace(in.Get("subnet"))
 	n.Group = strings.TrimSpace(in.Get("group"))
 	vpcs, err := v.ec2.DescribeVpcs(v.ctx, &ec2v1.DescribeVpcsRequest{})
@@ -146,7 +147,7 @@ func (v *visit) resolve(n *noAnswer) (addresses []string) {
 
 // connect follows a connection from the client to the target, or to the first address of its name.
 func (v *visit) connect(n *noAnswer, addresses []string) {
-	request := &adminv1.ExplainConnectionRequest{Client: n.From, Subnet: n.Subnet, Target: n.Name}
+	request := &adminv1.ExplainConnectionRequest{Client: n.From, Subnet: n.Subnet, Target: n.Name, Method: n.Method}
 	if n.Group != "" {
 		request.SecurityGroups = strings.FieldsFunc(n.Group, func(r rune) bool { return r == ',' || r == ' ' })
 	}
@@ -154,6 +155,7 @@ func (v *visit) connect(n *noAnswer, addresses []string) {
 	// The name does not belong to an API, so trace the connection to its first address.
 	if err != nil && len(addresses) > 0 {
 		request.Target = addresses[0]
+		request.Method = ""
 		n.Target = addresses[0]
 		answer, err = v.admin.ExplainConnection(v.ctx, request)
 	}
@@ -205,6 +207,9 @@ func (n noAnswer) Commands() string {
 	}
 	if n.From != fromInternet && n.From != fromEverywhere {
 		line := "postern vpc why " + wording.ShellWord(n.From) + " " + wording.ShellWord(cmp.Or(n.Target, n.Name))
+		if n.Method != "" && n.Target == "" {
+			line += " --method " + wording.ShellWord(n.Method)
+		}
 		if n.Subnet != "" {
 			line += " --subnet " + wording.ShellWord(n.Subnet)
 		}

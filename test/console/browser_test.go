@@ -28,7 +28,7 @@ type tab struct {
 	mu       sync.Mutex
 	messages []string // in the browser's console
 	offline  bool     // the node was stopped on purpose, so the browser's console reports that too
-	refused  bool     // the user lacks permissions on purpose, so responses with status 403 are expected
+	refused  bool     // the test provokes refusals, so responses with a status from 400 to 409 are expected
 }
 
 // chromium returns the path of the browser's executable. Debian's command is a shell script that loses the file
@@ -78,7 +78,7 @@ func (b *tab) listen() {
 			b.mu.Lock()
 			// The browser and htmx both report a request whose node has stopped.
 			unanswered := strings.Contains(m.Text, "net::ERR_") || strings.Contains(m.Text, "Failed to fetch")
-			expected := b.offline && unanswered || b.refused && strings.Contains(m.Text, "status of 403")
+			expected := b.offline && unanswered || b.refused && strings.Contains(m.Text, "status of 40")
 			if !expected {
 				b.messages = append(b.messages, fmt.Sprintf("%s: %s %s", m.Type, m.Text, m.URL))
 			}
@@ -87,11 +87,18 @@ func (b *tab) listen() {
 	}()
 }
 
-// expectRefusals lets responses with status 403 appear in the browser's console.
+// expectRefusals lets responses with a status from 400 to 409 appear in the browser's console.
 func (b *tab) expectRefusals() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.refused = true
+}
+
+// expectDisconnections lets requests without a response appear in the browser's console.
+func (b *tab) expectDisconnections() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.offline = true
 }
 
 // beside opens another tab of the same browser.
@@ -141,6 +148,32 @@ func (b *tab) until(words string) {
 		if time.Now().After(end) {
 			b.Fatalf("the page never says %q:\n%s", words, b.text())
 		}
+	}
+}
+
+// lacks checks that the page does not contain the given words.
+func (b *tab) lacks(words string) {
+	b.Helper()
+	if text := b.text(); strings.Contains(text, words) {
+		b.Errorf("the page says %q:\n%s", words, text)
+	}
+}
+
+// choose selects the option whose text begins with the given words, in the visible list with a label.
+func (b *tab) choose(label, words string) {
+	b.Helper()
+	b.click("main select", "e.labels[0].innerText.startsWith(words)", label)
+	look[any](b, fmt.Sprintf(`(list => {
+		list.value = [...list.options].find(o => o.text.startsWith(%q)).value;
+		list.dispatchEvent(new Event("input", {bubbles: true}));
+	})(document.activeElement)`, words))
+}
+
+// expect checks the value of an expression in the page.
+func (b *tab) expect(expression, want string) {
+	b.Helper()
+	if got := look[string](b, "String("+expression+")"); got != want {
+		b.Errorf("%s is %q, want %q", expression, got, want)
 	}
 }
 
@@ -199,7 +232,7 @@ func (b *tab) as(width int64, scheme string) {
 	}
 }
 
-// accessible checks the page against axe-core's rules, and checks that it needs no horizontal scrolling.
+// accessible checks the page against axe-core's rules, and checks that it repeats no ID and needs no horizontal scrolling.
 func (b *tab) accessible(what string) {
 	b.Helper()
 	rules, err := os.ReadFile(filepath.Join("..", "conformance", "clients", "node_modules", "axe-core", "axe.min.js"))
@@ -210,6 +243,10 @@ func (b *tab) accessible(what string) {
 	found := look[[]string](b, `axe.run().then(r => r.violations.flatMap(v => v.nodes.map(n => v.id + ": " + v.help + ": " + n.html + " " + n.failureSummary)))`)
 	if len(found) > 0 {
 		b.Errorf("%s: got these accessibility violations, want none:\n%s", what, strings.Join(found, "\n"))
+	}
+	const repeatedIDs = `[...document.querySelectorAll("[id]")].filter(e => document.getElementById(e.id) !== e).map(e => e.outerHTML)`
+	if repeated := look[[]string](b, repeatedIDs); len(repeated) > 0 {
+		b.Errorf("%s: these elements repeat an ID:\n%.300s", what, repeated)
 	}
 	if wide := look[int](b, `document.documentElement.scrollWidth - document.documentElement.clientWidth`); wide > 0 {
 		b.Errorf("%s: is %d pixels wider than the window", what, wide)

@@ -127,7 +127,7 @@ func TestFaultByButton(t *testing.T) {
 	b.until("Ran postern fault add dns ns2 down --for 10m")
 	b.press("Clear")
 	b.until("No fault is active")
-	b.until("Ran postern fault add")
+	b.lacks("Ran postern fault add")
 	b.fill("Another fault", "dns ns3 lag 5m"+kb.Enter)
 	b.until("Ran postern fault add dns ns3 lag 5m --for 1m")
 	b.press("Clear all faults")

@@ -56,9 +56,7 @@ func TestLostNode(t *testing.T) {
 	b := openTab(t, "http://"+small.API)
 	b.goTo("/console/apis")
 	b.fill("API name", "half typed")
-	b.mu.Lock()
-	b.offline = true
-	b.mu.Unlock()
+	b.expectDisconnections()
 	stop()
 	b.until("This page has lost contact with its node")
 	run(t, small)

@@ -210,7 +210,7 @@ func TestAPIFaultInConsole(t *testing.T) {
 	const selecting = `api petstore /* header "X-Test=<b>a</b>  b" status 429`
 	b.goTo("/console/cluster")
 	b.fill("Another fault", selecting+kb.Enter)
-	b.until("Ran postern fault add 'api petstore /* header")
+	b.until("Ran postern fault add api petstore '/*' header")
 	b.until("0 hits")
 	if listed := look[string](b, "document.querySelector('#inject td code').textContent"); listed != selecting {
 		t.Errorf("the page lists %q, want %q", listed, selecting)

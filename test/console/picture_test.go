@@ -2,18 +2,12 @@ package console_test
 
 import (
 	"fmt"
-	"net/url"
-	"os/exec"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/posternhq/postern/deploy/processes"
-	"github.com/posternhq/postern/test/clusters"
 	"github.com/posternhq/postern/test/optional"
 	"github.com/posternhq/postern/test/poll"
 )
@@ -54,33 +48,11 @@ func (b *tab) failOnRefusedCommands() {
 func TestClusterPicture(t *testing.T) {
 	chromium(t)
 	curl := optional.Tool(t, "curl")
-	binary := must(clusters.Build(t.Context(), t.TempDir()))(t)
-	dir := filepath.Join(t.TempDir(), "cluster")
-	postern := func(args ...string) string {
-		t.Helper()
-		command := exec.Command(binary, args...)
-		command.Env = append(command.Environ(), "POSTERN_CLUSTER_DIR="+dir)
-		out, err := command.CombinedOutput()
-		if err != nil {
-			t.Fatalf("postern %v: %v\n%s", args, err, out)
-		}
-		return string(out)
-	}
-	postern("cluster", "up", "--ports", "auto", "--nodes", "5", "--edges", "3", "--dns-profile", "instant")
-	t.Cleanup(func() { postern("cluster", "down") })
-	_, state, err := processes.Load(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	site := "http://" + state.Addresses.API
-	_, page := reader{t, state.Addresses.API}.read("/console/example", url.Values{})
-	host := regexp.MustCompile(`\b[a-z0-9]{10}\.execute-api\.us-west-2\.amazonaws\.com`).FindString(page)
-	postern("wait", "--latest", "--api", site)
-
+	c := startProcesses(t, "--nodes", "5", "--edges", "3")
+	postern, site := c.postern, c.site
+	target := c.deployPetstore()
 	b := openTab(t, site)
-	b.mu.Lock()
-	b.offline = true
-	b.mu.Unlock()
+	b.expectDisconnections()
 	b.as(1280, "light")
 	b.do(chromedp.EmulateViewport(1280, 950))
 	b.goTo("/console/")
@@ -115,7 +87,7 @@ func TestClusterPicture(t *testing.T) {
 	if !strings.Contains(card, "s ago") || strings.Contains(card, "connected to") {
 		t.Errorf("without a leader, an edge's card reads %q, want its last known version and no node", card)
 	}
-	pets := postern("vpc", "exec", "--api", site, "default", "--", curl, "-sS", "-m", "60", "https://"+host+"/test/pets")
+	pets := postern("vpc", "exec", "--api", site, "default", "--", curl, "-sS", "-m", "60", target)
 	if !strings.Contains(pets, `"cat"`) {
 		t.Errorf("without a leader, the first client of a VPC got %q, want the pets", pets)
 	}

@@ -28,7 +28,7 @@ func TestConsoleBreaksProcesses(t *testing.T) {
 	}
 	press := func(command string) {
 		t.Helper()
-		if text, err := read(client.PostForm(page+"/run", url.Values{"command": {command}})); err != nil {
+		if text, err := read(client.PostForm(page+"/run", url.Values{"command": {command}, "_submission": {"one"}})); err != nil {
 			t.Fatalf("running %q from the console failed: %v %s", command, err, text)
 		}
 	}

@@ -77,5 +77,5 @@ func checkHits(ended supervision.Held, given *int64) error {
 }
 
 func noteSeparateCounts(g *cli.Globals, f fault.Fault) {
-	cli.Fprintf(g.Stderr, "note: each edge counts the first %d by itself\n", f.First)
+	cli.Fprintf(g.Stderr, "note: %s\n", fault.SeparateCountsNote(f))
 }

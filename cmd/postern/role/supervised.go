@@ -43,6 +43,9 @@ func (s supervisor) Call(ctx context.Context, method, path string, in, out any) 
 	return client.Call(ctx, method, path, in, out)
 }
 
+// Dir implements console.Supervisor.
+func (s supervisor) Dir() string { return s.dir }
+
 // DirFlag implements console.Supervisor.
 func (s supervisor) DirFlag() string { return processes.DirFlag(s.dir) }
 

@@ -6,15 +6,26 @@ const main = () => document.getElementById('main');
 
 const pause = seconds => new Promise(done => setTimeout(done, 1000 * seconds));
 
-// The server renders a page without the user's edits, so each edited field asks for its previews again.
-const editedFields = new Set();
-document.addEventListener('input', event => editedFields.add(event.target));
-const previewEdits = () => editedFields.forEach(field => field.dispatchEvent(new Event('input', {bubbles: true})));
+// The server renders a page without the user's edits. A refresh therefore restores each edited value, and each edited field asks
+// for its previews again. If a chosen option is gone, nothing is chosen, so that the choice never moves to another object.
+const edits = new Map(); // from a field to its value, or to null once its form is saved
+let restoring = false;
+document.addEventListener('input', ({target}) => restoring || edits.set(target, target.value));
+document.addEventListener('reset', ({target}) => [...target.elements].forEach(field => edits.has(field) && edits.set(field, null)));
+function restoreEdits() {
+  restoring = true;
+  for (const [field, value] of edits) {
+    if (!field.isConnected) edits.delete(field);
+    else if (value !== null && field.value !== value) field.value = value;
+    field.dispatchEvent(new Event('input', {bubbles: true}));
+  }
+  restoring = false;
+}
 
 // renew asks for the page again and changes what differs: what is typed, open or focused stays.
 const renew = source => htmx.ajax('GET', location.pathname + location.search, {
   source, target: '#main', select: '#main', selectOOB: '#who:outerMorph', swap: 'outerMorph',
-}).then(previewEdits, () => {});
+}).then(restoreEdits, () => {});
 
 // refresh renews the page for changes that others made. The more pages are open, the longer each
 // rests, and they don't ask all at once.
@@ -122,8 +133,53 @@ document.addEventListener('submit', event => {
 // A page stays in its account and region, also while another tab chooses others.
 document.addEventListener('htmx:config:request', ({detail}) => { detail.ctx.request.headers['X-Postern-Scope'] = main().dataset.scope; });
 
+// The second click of a double click can come after the response to the first click.
+document.addEventListener('click', event => {
+  if (event.detail > 1 && event.target.closest('form button')) event.preventDefault();
+});
+
+const notice = text => Object.assign(document.createElement('p'), {className: 'notice bad', textContent: text});
+
+// fetchAgain repeats a submission that got no response, because an action can kill the node that has received it. The server
+// recognizes the repetition by its ID.
+async function fetchAgain(url, request) {
+  for (let attempts = 1; ; attempts++) {
+    try {
+      return await fetch(url, request);
+    } catch (error) {
+      if (attempts === 4 || request.signal.aborted) throw error;
+      await pause(0.5);
+    }
+  }
+}
+
+// An action is a request whose response goes into an element of the class "result".
+const isAction = ctx => ctx?.target?.matches?.('.result');
+
+document.addEventListener('htmx:config:request', ({detail: {ctx}}) => {
+  if (!isAction(ctx)) return;
+  const {body, form} = ctx.request;
+  if (body.has('_submission')) {
+    body.set('_submission', crypto.getRandomValues(new Uint32Array(4)).join('-'));
+    ctx.fetch = fetchAgain;
+  }
+  ctx.confirm &&= ctx.confirm.replace('{choice}', () => form.querySelector('select')?.selectedOptions[0]?.text ?? 'nothing');
+});
+
+// A result describes the latest action only, and no longer describes a form that the user has edited since.
+document.addEventListener('htmx:before:request', ({detail: {ctx}}) => {
+  if (isAction(ctx)) document.querySelectorAll('.result').forEach(result => result.replaceChildren());
+});
+document.addEventListener('input', ({target}) => {
+  if (!restoring) target.form?.querySelector('.result > .good')?.remove();
+});
+document.addEventListener('htmx:error', ({detail: {ctx}}) => {
+  if (isAction(ctx)) ctx.target.replaceChildren(notice('The cluster did not respond, so it is unknown whether this action has taken effect.'));
+});
+
 // A form was sent, and its page stays. What comes next opens.
 document.addEventListener('postern-done', async event => {
+  history.replaceState(null, '', event.detail.page + location.hash);
   event.target.closest('form')?.reset();
   await renew(main());
   main().querySelector('details[data-next]')?.setAttribute('open', '');

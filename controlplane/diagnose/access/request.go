@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/posternhq/postern/dataplane/route/destination"
 	"github.com/posternhq/postern/internal/display/wording"
@@ -147,10 +146,7 @@ func Command(r *adminv1.ExplainConnectionRequest) string {
 	if r.GetSurvey() {
 		words = append(words, "--standby")
 	}
-	for i, word := range words {
-		words[i] = wording.ShellWord(word)
-	}
-	return strings.Join(words, " ")
+	return wording.ShellWords(words)
 }
 
 // Parameters returns the parameters in the method's path, with their braces.
