@@ -15,7 +15,7 @@ func (r *StageResult) AdmitsNobody() bool {
 		e = r.survey.anyEndpoint()
 	}
 	return !slices.ContainsFunc(r.Deployments, func(d *Deployment) bool {
-		o := openingOf(d.policy, d.Methods, r.arn, e)
+		o := r.searches.of(d.policy, d.Methods, r.arn, e)
 		return !o.closed()
 	})
 }

@@ -45,6 +45,8 @@ type Stage struct {
 	policyText string
 	// Names holds the stage's names in DNS, beginning with the default name.
 	Names []Name
+	// searches is shared by all stages of the survey.
+	searches *sharedOpenings
 }
 
 func (s *Stage) String() string { return s.API.Label + "/" + s.Name }
@@ -110,11 +112,12 @@ func (s *Survey) readStages(a *API, routes []Route) []*Stage {
 	for r := range s.View.List(statev1.Type_TYPE_STAGE, k.GetAccount(), k.GetRegion(), a.ID+"/") {
 		name := r.GetStage().GetStageName()
 		one := &Stage{
-			API:    a,
-			Name:   name,
-			Record: r,
-			arn:    partition.ARN("execute-api", k.GetRegion(), k.GetAccount(), a.ID+"/"+name+"/"),
-			Names:  Names(a.Record.GetRestApi(), name, k.GetRegion(), routes),
+			searches: &s.searches,
+			API:      a,
+			Name:     name,
+			Record:   r,
+			arn:      partition.ARN("execute-api", k.GetRegion(), k.GetAccount(), a.ID+"/"+name+"/"),
+			Names:    Names(a.Record.GetRestApi(), name, k.GetRegion(), routes),
 		}
 		for i, n := range one.Names {
 			one.Names[i].failsOver = n.IsCustom && s.records().failsOver(n.Host)

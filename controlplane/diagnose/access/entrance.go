@@ -244,7 +244,7 @@ func (o *openings) search(r Request, e entrance) (all opening) {
 			m.Verb = r.Verb
 			methods = []DeployedMethod{m}
 		}
-		one := openingOf(d.policy, methods, o.stage.arn, e)
+		one := o.stage.searches.of(d.policy, methods, o.stage.arn, e)
 		if d.GetRestApi().GetDisableExecuteApiEndpoint() {
 			one.restrict(o.stage.openingOfCustomNames(methods, e))
 		}

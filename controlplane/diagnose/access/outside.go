@@ -87,7 +87,7 @@ func (s *Survey) admitsEndpoint(stage *Stage, e *Endpoint) bool {
 	through := s.endpointEntrance(e)
 	through.endpointPolicy = ""
 	return e.serves(stage.API) && slices.ContainsFunc(stage.Deployments, func(d *Deployment) bool {
-		open := openingOf(d.policy, d.Methods, stage.arn, through)
+		open := s.searches.of(d.policy, d.Methods, stage.arn, through)
 		return !open.closed()
 	})
 }

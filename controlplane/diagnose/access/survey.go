@@ -51,6 +51,7 @@ type Survey struct {
 	records        func() *records
 	stackResources func() []stackResource
 	standIns       []StandIn
+	searches       sharedOpenings
 	// hasAllCallers is false if the request limits the callers.
 	hasAllCallers bool
 }

@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -16,8 +17,9 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// pageDuration is the time after which Check begins no further API.
-const pageDuration = 2 * time.Second
+// pageDuration is the time after which Check begins no further API. It counts from the first result, because the first API
+// also pays for reading the project.
+const pageDuration = time.Second
 
 // Project holds what a check needs.
 type Project struct {
@@ -71,19 +73,20 @@ func Check(ctx context.Context, project Project, req *adminv1.CheckRequest) (*ad
 
 // reportOnPage returns the reports on the first APIs, and on at least one.
 func (c *check) reportOnPage(ctx context.Context, apis []*access.API) ([]*report, error) {
-	deadline := time.Now().Add(pageDuration)
+	var firstResult atomic.Pointer[time.Time]
 	group, ctx := errgroup.WithContext(ctx)
 	// A trace spends a part of its time waiting for edges and DNS servers.
 	group.SetLimit(2 * runtime.GOMAXPROCS(0))
 	reports := make([]*report, len(apis))
 	begun := 0
 	for i, a := range apis {
-		if i > 0 && (time.Now().After(deadline) || ctx.Err() != nil) {
+		if at := firstResult.Load(); at != nil && (time.Since(*at) > pageDuration || ctx.Err() != nil) {
 			break
 		}
 		begun++
 		group.Go(func() (err error) {
 			reports[i], err = c.reportOn(a)
+			firstResult.CompareAndSwap(nil, new(time.Now()))
 			return err
 		})
 	}

@@ -224,7 +224,7 @@ func (x *StandIn) GetArguments() string {
 	return ""
 }
 
-// CheckResponse holds the APIs that a node could check in about two seconds.
+// CheckResponse holds the APIs that a node could check in about a second.
 type CheckResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Apis  []*CheckedApi          `protobuf:"bytes,1,rep,name=apis,proto3" json:"apis,omitempty"`
