@@ -1,15 +1,18 @@
 package chaos
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/posternhq/postern/chaos"
 	"github.com/posternhq/postern/chaos/runner"
 	"github.com/posternhq/postern/chaos/verdict"
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/internal/sched"
 )
 
 // live prints the progress of a run. On a terminal, it keeps a status line updated at the bottom.
@@ -137,13 +140,26 @@ func describe(now chaos.Now) string {
 	return strings.Join(parts, " · ")
 }
 
-// simulationProgress returns a function that shows the simulated time, at most once a second.
-func (l *live) simulationProgress() func(simulated time.Duration) {
-	shownAt := time.Now()
-	return func(simulated time.Duration) {
-		if time.Since(shownAt) > time.Second {
-			shownAt = time.Now()
-			l.status(fmt.Sprintf("%v simulated", simulated.Round(time.Second)))
+// showSimulation shows the progress of a simulation until stop is called, also while its results are judged and written.
+func (l *live) showSimulation() (progress func(simulated time.Duration), stop func()) {
+	var reached atomic.Int64
+	stop = everySecond(func(elapsed time.Duration) {
+		l.status(fmt.Sprintf("%v simulated in %v", time.Duration(reached.Load()).Round(time.Second), elapsed))
+	})
+	return func(simulated time.Duration) { reached.Store(int64(simulated)) }, stop
+}
+
+// everySecond calls show in the background. The function stop returns after the last call.
+func everySecond(show func(elapsed time.Duration)) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var showing sync.WaitGroup
+	showing.Go(func() {
+		for began := time.Now(); sched.Sleep(ctx, time.Second); {
+			show(time.Since(began).Round(time.Second))
 		}
+	})
+	return func() {
+		cancel()
+		showing.Wait()
 	}
 }
