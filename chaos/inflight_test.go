@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -65,3 +66,19 @@ func TestASlowResponseGetsTimeToBePrinted(t *testing.T) {
 		}
 	}
 }
+
+func TestAnOverdueRequestIsRemembered(t *testing.T) {
+	edges := &heldRequests{inFlight: []history.Line{{}}}
+	w := &inFlightWatch{edges: edges, measures: &measure.Set{Epoch: time.Now().Add(-2 * calls.UserRequestTimeout)}}
+	w.longestWait(t.Context(), calls.Window{})
+	// The client gives up after the probe, and before the run ends.
+	edges.inFlight = nil
+	if got := w.awaitReports(t.Context()); got != 1 {
+		t.Errorf("got %d overdue requests, want the one that the probe has seen", got)
+	}
+}
+
+type heldRequests struct{ inFlight []history.Line }
+
+func (*heldRequests) RecordFinishedRequests(context.Context) {}
+func (h *heldRequests) InFlight() []history.Line             { return h.inFlight }

@@ -11,8 +11,14 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/internal/requestfeed"
 	"github.com/posternhq/postern/posterntest"
+	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	"github.com/posternhq/postern/test/poll"
 )
 
@@ -171,4 +177,23 @@ func TestPrivateAPIsOutnumberTheVPCs(t *testing.T) {
 		})
 	}
 	workers.Wait()
+}
+
+func TestSelectorOfADeletedRouteThatIsStillDeployed(t *testing.T) {
+	c := posterntest.Start(t)
+	api := c.Deploy(t, `{"openapi": "3.0.1", "info": {"title": "shop"}, "paths": {"/": {"get": {
+		"x-amazon-apigateway-integration": {"type": "mock"}}}}}`)
+	conn, err := grpc.NewClient("passthrough:///"+c.Addresses.API, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	must(t, err)
+	defer conn.Close()
+	_, err = apigatewayv1.NewApiGatewayClient(conn).PutRestApi(
+		metadata.AppendToOutgoingContext(t.Context(), envelope.Account, api.Account),
+		&apigatewayv1.PutRestApiRequest{RestApiId: api.ID, Mode: new("overwrite"), Body: []byte(`{"openapi": "3.0.1",
+			"info": {"title": "shop"}, "paths": {"/": {"post": {"x-amazon-apigateway-integration": {"type": "mock"}}}}}`)})
+	must(t, err)
+	for method, exists := range map[string]bool{"GET": true, "POST": true, "PUT": false} {
+		if err := c.AddFault(t.Context(), "api "+api.ID+" "+method+" / status 503"); (err == nil) != exists {
+			t.Errorf("%s: got the error %v", method, err)
+		}
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/posternhq/postern/chaos/calls"
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/measure"
 	"github.com/posternhq/postern/chaos/verdict"
@@ -145,6 +146,25 @@ func TestWhichGatesNeedNoLoad(t *testing.T) {
 					t.Errorf("%+v with the client %v: got %t", c, e.Client, got)
 				}
 			}
+		}
+	}
+}
+
+// The figure has a value from the first fault. During the second fault, the program may have hung.
+func TestEachFaultNeedsEnoughRequests(t *testing.T) {
+	probe, _ := experiment.ParseFigure("own p95 during")
+	threshold := Threshold{measurement: probe}
+	effect := func(step string, requests int) measure.Effect {
+		return measure.Effect{Step: step, Services: []measure.ServiceEffect{{
+			Service:    measure.Service{Group: calls.Own},
+			IsAtClient: true,
+			Periods:    map[experiment.Period]measure.Figures{experiment.PeriodDuring: {Requests: requests}},
+		}}}
+	}
+	for requests, isTooFew := range map[int]bool{2: true, 100: false} {
+		summary := measure.Summary{Effects: []measure.Effect{effect("first", 100), effect("second", requests)}}
+		if why := threshold.whyUnmeasured(nil, summary, true); strings.Contains(why, `"second"`) != isTooFew {
+			t.Errorf("with %d requests during the second fault, got %q", requests, why)
 		}
 	}
 }

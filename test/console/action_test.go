@@ -50,7 +50,8 @@ func TestDeployHappensOnce(t *testing.T) {
 	b.expect(`document.querySelector("#deploy [name=stage_name]").value`, "zeta")
 
 	// This is the second click of a double click. A submission would remove the result at once.
-	look[any](b, `document.querySelector("#deploy button").dispatchEvent(new MouseEvent("click", {bubbles: true, cancelable: true, detail: 2}))`)
+	look[any](b, `document.querySelector("#deploy button").dispatchEvent(
+		new MouseEvent("click", {bubbles: true, cancelable: true, detail: 2}))`)
 	b.refresh()
 	expectDeployments := func(want int) {
 		t.Helper()
@@ -136,7 +137,8 @@ func TestRefreshKeepsOpenFormsAndText(t *testing.T) {
 	b.fill("Name", "third")
 	b.fill("Value", "new"+kb.Enter)
 	b.until("third exists already")
-	if got := must(a.apis.GetStage(t.Context(), &apigateway.GetStageInput{RestApiId: &api, StageName: new("prod")}))(t).Variables; got["third"] != "old" {
+	if got := must(a.apis.GetStage(t.Context(),
+		&apigateway.GetStageInput{RestApiId: &api, StageName: new("prod")}))(t).Variables; got["third"] != "old" {
 		t.Errorf("Add has overwritten a variable: %v", got)
 	}
 }

@@ -3,7 +3,6 @@ package console_test
 
 import (
 	"cmp"
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"html"
@@ -14,7 +13,6 @@ import (
 	"os"
 	"regexp"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -27,6 +25,7 @@ import (
 
 	"github.com/posternhq/postern/deploy/local"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	"github.com/posternhq/postern/test/inprocess"
 )
 
 // definition is a private API that refuses GET /pets, and whose GET /order calls a function.
@@ -62,26 +61,7 @@ func run(t *testing.T, cfg local.Config) (l *lab, stop func()) {
 	// Only a lenient cluster stores the settings about which the pages warn.
 	cfg.Settings = cmp.Or(cfg.Settings, &adminv1.Settings{})
 	cfg.Settings.Strict = new(false)
-	c, err := local.New(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	go func() { ended <- c.Run(ctx) }()
-	stop = sync.OnceFunc(func() {
-		cancel()
-		if err := <-ended; err != nil {
-			t.Error(err)
-		}
-	})
-	t.Cleanup(stop)
-	select {
-	case <-c.Ready():
-	case err := <-ended:
-		ended <- nil
-		t.Fatalf("the cluster ended: %v", err)
-	}
+	c, stop := inprocess.Run(t, cfg)
 	l = &lab{T: t, Cluster: c, region: "us-west-2", roots: x509.NewCertPool()}
 	pem, err := os.ReadFile(c.Addresses().CA)
 	if err != nil || !l.roots.AppendCertsFromPEM(pem) {

@@ -77,6 +77,11 @@ func (l *effectLab) checkTable(t *testing.T) {
 	direct := []string{"503", late, silence, broken, broken, truncated}
 	onlyDown := func(want string) []string { return []string{untested, untested, want, untested, untested, untested} }
 	const useAPI = "`api"
+	l.postern(t, "fault", "add", "server cache down", "--for", "5m")
+	if why := l.postern(t, "vpc", "why", l.vpc, l.cache); why.Exit != 1 || !strings.Contains(why.Stdout, "server cache down") {
+		t.Errorf("vpc why does not name the server's fault: %+v", why)
+	}
+	l.postern(t, "fault", "clear")
 	for _, row := range []struct {
 		name, target, url string
 		// want has an element for each effect. If the target has no such effect, the element is the advice in the refusal.
@@ -153,7 +158,9 @@ type effectLab struct {
 	addresses setup.Addresses
 	roots     *x509.CertPool
 	log       string
+	conn      *grpc.ClientConn
 	vpc       string
+	subnets   []string
 	// These are targets of faults.
 	endpoint, backend, web, applicationARN string
 	// These are URLs. In chain, a network load balancer forwards to the application load balancer.
@@ -162,25 +169,32 @@ type effectLab struct {
 	function, impatient string
 }
 
-func newEffectLab(t *testing.T, addresses setup.Addresses) *effectLab {
+// newAPILab creates only the APIs and their endpoint.
+func newAPILab(t *testing.T, addresses setup.Addresses) *effectLab {
 	l := &effectLab{addresses: addresses, roots: x509.NewCertPool(), log: filepath.Join(t.TempDir(), "handled")}
 	ca, err := os.ReadFile(addresses.CA)
 	mustAll(t, err)
 	l.roots.AppendCertsFromPEM(ca)
 	conn, err := grpc.NewClient("passthrough:///"+addresses.API, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	mustAll(t, err)
-	defer conn.Close()
+	t.Cleanup(func() { _ = conn.Close() })
+	l.conn = conn
 
 	found, err := ec2v1.NewEC2Client(conn).DescribeSubnets(t.Context(), &ec2v1.DescribeSubnetsRequest{})
 	mustAll(t, err)
 	l.vpc = found.GetSubnets()[0].GetVpcId()
-	subnets := []string{found.GetSubnets()[0].GetSubnetId(), found.GetSubnets()[1].GetSubnetId()}
+	l.subnets = []string{found.GetSubnets()[0].GetSubnetId(), found.GetSubnets()[1].GetSubnetId()}
 	_, err = ec2v1.NewEC2Client(conn).AuthorizeSecurityGroupIngress(t.Context(), &ec2v1.AuthorizeSecurityGroupIngressRequest{
 		GroupName: new("default"), IpProtocol: new("-1"), CidrIp: new("0.0.0.0/0"),
 	})
 	mustAll(t, err)
-	l.deployAPI(t, conn, subnets[0])
+	l.deployAPI(t, conn, l.subnets[0])
+	return l
+}
 
+func newEffectLab(t *testing.T, addresses setup.Addresses) *effectLab {
+	l := newAPILab(t, addresses)
+	conn, subnets := l.conn, l.subnets
 	_, port := l.startServer(t, conn, "cache", subnets[0])
 	l.cache = fmt.Sprintf("http://cache.internal:%d/large", port)
 	l.web, port = l.startServer(t, conn, "web", subnets[0])
@@ -268,7 +282,8 @@ func (l *effectLab) balance(
 	})
 	mustAll(t, err)
 	group := groups.GetTargetGroups()[0].TargetGroupArn
-	_, err = client.RegisterTargets(t.Context(), &elbv2v1.RegisterTargetsRequest{TargetGroupArn: group, Targets: []*elbv2v1.TargetDescription{target}})
+	_, err = client.RegisterTargets(t.Context(),
+		&elbv2v1.RegisterTargetsRequest{TargetGroupArn: group, Targets: []*elbv2v1.TargetDescription{target}})
 	mustAll(t, err)
 	_, err = client.CreateListener(t.Context(), &elbv2v1.CreateListenerRequest{
 		LoadBalancerArn: balancer.LoadBalancerArn, Protocol: &protocol, Port: &port,

@@ -1,7 +1,6 @@
 package fault
 
 import (
-	"context"
 	"encoding/json"
 	"strings"
 	"testing"
@@ -11,6 +10,7 @@ import (
 	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/deploy/setup"
 	"github.com/posternhq/postern/internal/fault"
+	"github.com/posternhq/postern/test/inprocess"
 )
 
 // onCluster runs commands against a cluster that `postern cluster` has not started.
@@ -18,32 +18,14 @@ func onCluster(t *testing.T) func(args ...string) (stdout, stderr string, code c
 	t.Helper()
 	t.Setenv("XDG_CACHE_HOME", t.TempDir()) // where nobody has a cluster
 	const free = "127.0.0.1:0"
-	cluster, err := local.New(local.Config{
+	cluster, _ := inprocess.Run(t, local.Config{
 		Nodes: 1, Edges: 1, Data: t.TempDir(), API: free, GRPC: free, Admin: free, DNS: free, Proxy: free, DefaultProfile: "fast",
 		Faults: &fault.Local{},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	go func() { ended <- cluster.Run(ctx) }()
-	t.Cleanup(func() {
-		cancel()
-		if err := <-ended; err != nil {
-			t.Error(err)
-		}
-	})
-	select {
-	case <-cluster.Ready():
-	case err := <-ended:
-		ended <- nil
-		t.Fatalf("the cluster ended: %v", err)
-	}
 	t.Setenv("POSTERN_API", "http://"+cluster.Addresses().API)
 	return func(args ...string) (string, string, cli.ExitCode) {
 		var stdout, stderr strings.Builder
-		code := cli.Run(ctx, &struct{ Fault Commands }{}, Arguments(append([]string{"fault"}, args...)), &stdout, &stderr)
+		code := cli.Run(t.Context(), &struct{ Fault Commands }{}, Arguments(append([]string{"fault"}, args...)), &stdout, &stderr)
 		return stdout.String(), stderr.String(), code
 	}
 }
