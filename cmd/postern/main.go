@@ -50,7 +50,7 @@ type commands struct {
 	Stack    stack.Commands    `group:"build" help:"List CloudFormation stacks, and compare them with templates."`
 	Function function.Commands `group:"build" help:"Run Lambda functions, or register where they run."`
 	Issuer   issuer.Commands   `group:"build" help:"Register the token issuers that authorizers trust."`
-	Policy   policy.Commands   `group:"build" help:"Check, evaluate and compare policies. No cluster is needed."`
+	Policy   policy.Commands   `group:"build" help:"Check, evaluate, compare and benchmark policies. No cluster is needed."`
 	Template template.Commands `group:"build" help:"Test mapping templates. No cluster is needed."`
 	VPC      vpc.Commands      `group:"build" name:"vpc" help:"Run programs inside a VPC, and explain failed connections."`
 
@@ -63,7 +63,7 @@ type commands struct {
 	Console  admin.Console  `group:"inspect" help:"Print a sign-in link to the cluster's web console."`
 
 	Cluster   cluster.Commands `group:"break" help:"Run a cluster of real processes on this machine, and break it."`
-	Fault     fault.Commands   `group:"break" help:"Inject faults into name servers, network links, disks and processes."`
+	Fault     fault.Commands   `group:"break" help:"Inject faults into APIs, functions, zones, DNS, links, disks and processes."`
 	Staleness api.Staleness    `group:"break" help:"Run a command that changes an API, and measure how long old answers last."`
 	Chaos     chaos.Commands   `group:"break" help:"Run chaos experiments, and check the cluster's guarantees."`
 

@@ -157,7 +157,7 @@ func newParser(ctx context.Context, a *application, only string, stdout, stderr 
 			{Key: "start", Title: "Get started:"},
 			{Key: "build", Title: "Build and call APIs:"},
 			{Key: "inspect", Title: "Inspect a cluster:"},
-			{Key: "break", Title: "Test failures:"},
+			{Key: "break", Title: "Break things on purpose:"},
 			{Key: "operate", Title: "Run in production:"},
 			{Key: "other", Title: "Other commands:"},
 			{Key: "deploy", Title: "With a command:"},
