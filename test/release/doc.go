@@ -6,6 +6,9 @@
 // testdata/releases.txt lists the versions. `make release` adds all three for a commit, using the code of that commit.
 // Only the tests of upgrades need the git history.
 //
+// The recorded data contains access keys in AWS's form, and private keys. A temporary cluster has generated them, and they
+// open nothing else.
+//
 // The comparison reports changes that would break a user: anything that was removed, no longer accepts the same values,
 // or changed its meaning. Additions are allowed. A deliberate change is listed with its reason in
 // testdata/accepted.txt.
