@@ -39,7 +39,8 @@ func BenchmarkPush(b *testing.B) {
 					b.Fatal(err)
 				}
 				id := fmt.Sprint("edge-", i)
-				hello := &syncv1.Hello{Rewinds: true, Domain: syncv1.Domain_DOMAIN_EDGE, Carrier: id, Places: []*syncv1.PlaceInfo{{Id: id, Kind: "edge", Instance: "i"}}}
+				hello := &syncv1.Hello{Rewinds: true, Domain: syncv1.Domain_DOMAIN_EDGE, Carrier: id,
+					Places: []*syncv1.PlaceInfo{{Id: id, Kind: "edge", Instance: "i"}}}
 				if err := stream.Send(&syncv1.SubscribeRequest{Message: &syncv1.SubscribeRequest_Hello{Hello: hello}}); err != nil {
 					b.Fatal(err)
 				}

@@ -82,7 +82,8 @@ func TestUnansweredQuestions(t *testing.T) {
 	l := newLab(t, 1)
 	l.commit(deployed("aaaaaaaaaa", "d1", allow))
 	n := l.nodes[0]
-	s := open(t, n, &syncv1.Hello{Rewinds: true, Domain: syncv1.Domain_DOMAIN_EDGE, Carrier: "edge-1", Places: []*syncv1.PlaceInfo{{Id: "edge-1", Kind: "edge", Instance: "i"}}})
+	s := open(t, n, &syncv1.Hello{Rewinds: true, Domain: syncv1.Domain_DOMAIN_EDGE, Carrier: "edge-1",
+		Places: []*syncv1.PlaceInfo{{Id: "edge-1", Kind: "edge", Instance: "i"}}})
 	if next(t, s).GetSnapshot() == nil {
 		t.Fatal("no snapshot")
 	}

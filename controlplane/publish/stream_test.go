@@ -93,7 +93,8 @@ func TestResumeSendsTheDifference(t *testing.T) {
 	last := l.commit(nil, key(statev1.Type_TYPE_STAGE, "aaaaaaaa08/prod"))
 
 	// Given the index of the last commit, the node responds once it has that commit.
-	hello := &syncv1.Hello{Rewinds: true, Domain: syncv1.Domain_DOMAIN_EDGE, Carrier: "edge-1", Index: last, Hashes: map[string][]byte{}, SentAt: 1}
+	hello := &syncv1.Hello{Rewinds: true, Domain: syncv1.Domain_DOMAIN_EDGE, Carrier: "edge-1", Index: last, Hashes: map[string][]byte{},
+		SentAt: 1}
 	hello.Places = []*syncv1.PlaceInfo{{Id: "edge-1", Kind: "edge", Az: "us-west-2a", Instance: e.Instance()}}
 	got := map[string]bool{}
 	stream := open(t, l.nodes[0], hello)

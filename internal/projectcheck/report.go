@@ -300,7 +300,9 @@ func (r *Report) Result() evidence.Result {
 }
 
 // ReadPages passes each page of a check to add.
-func ReadPages(ctx context.Context, admin adminv1.AdminClient, request *adminv1.CheckRequest, progress Progress, add func(*adminv1.CheckResponse)) error {
+func ReadPages(
+	ctx context.Context, admin adminv1.AdminClient, request *adminv1.CheckRequest, progress Progress, add func(*adminv1.CheckResponse),
+) error {
 	checked := 0
 	for more := true; more; more = request.GetPageToken() != "" {
 		page, err := admin.Check(ctx, request)

@@ -235,7 +235,8 @@ func subscribe(b *testing.B, s *store, counter *wire) syncv1.EdgeSync_SubscribeC
 		b.Fatal(err)
 	}
 	if err := stream.Send(&syncv1.SubscribeRequest{Message: &syncv1.SubscribeRequest_Hello{Hello: &syncv1.Hello{
-		Rewinds: true, Domain: syncv1.Domain_DOMAIN_EDGE, Carrier: "edge1", Places: []*syncv1.PlaceInfo{{Id: "edge1", Kind: "edge", Instance: "1"}},
+		Rewinds: true, Domain: syncv1.Domain_DOMAIN_EDGE, Carrier: "edge1",
+		Places: []*syncv1.PlaceInfo{{Id: "edge1", Kind: "edge", Instance: "1"}},
 	}}}); err != nil {
 		b.Fatal(err)
 	}

@@ -35,7 +35,8 @@ func TestProgramFollowsTheSeparator(t *testing.T) {
 			t.Fatal(err)
 		}
 		err := c.separateProgram(strings.Fields(line))
-		got := fmt.Sprintf("file %s, %s;", strings.Join(append([]string{c.File}, c.moreFiles...), " "), strings.Join(append([]string{"then"}, c.programFlags()...), " "))
+		got := fmt.Sprintf("file %s, %s;", strings.Join(append([]string{c.File}, c.moreFiles...), " "),
+			strings.Join(append([]string{"then"}, c.programFlags()...), " "))
 		if err != nil {
 			got = err.Error()
 		}
@@ -50,7 +51,8 @@ func TestSeveralFiles(t *testing.T) {
 	const file = `{title: TITLE, method: [{type: action, name: a, pauses: {after: 4}, provider: {type: postern, fault: process leader kill, for: 2s}},
 		{type: probe, name: b, tolerance: [0, LIMIT], provider: {type: postern, errors: writes}}]}`
 	for name, limit := range map[string]string{"lax": "100", "strict": "0"} {
-		if err := os.WriteFile(name+".yaml", []byte(strings.NewReplacer("TITLE", name, "LIMIT", limit, "\t", "  ").Replace(file)), 0o600); err != nil {
+		if err := os.WriteFile(name+".yaml", []byte(strings.NewReplacer("TITLE", name, "LIMIT", limit, "\t", "  ").Replace(file)),
+			0o600); err != nil {
 			t.Fatal(err)
 		}
 	}

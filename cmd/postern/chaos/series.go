@@ -53,7 +53,8 @@ func (c *runCmd) runSeries(ctx context.Context, g *cli.Globals) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(os.MkdirAll(filepath.Join(out, runsDirectory), 0o700), chaos.SaveExperiment(out, first.text, first.mask)); err != nil {
+	if err := errors.Join(os.MkdirAll(filepath.Join(out, runsDirectory), 0o700),
+		chaos.SaveExperiment(out, first.text, first.mask)); err != nil {
 		return err
 	}
 	c.execute(ctx, g, s, variants, out)

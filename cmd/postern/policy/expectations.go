@@ -41,7 +41,8 @@ func (e *expectations) check(line int, q *policy.Query, effect policy.Effect) {
 	}
 	var failure *junit.Message
 	if !expected.Accepts(effect) {
-		failure = &junit.Message{Message: fmt.Sprintf("expected %s, but got %s for %s", expected, jsonlines.Word(effect), cmp.Or(q.Name, q.Resource))}
+		failure = &junit.Message{Message: fmt.Sprintf("expected %s, but got %s for %s", expected, jsonlines.Word(effect),
+			cmp.Or(q.Name, q.Resource))}
 	}
 	if failure != nil && q.Expect != "" {
 		e.missed++
@@ -61,9 +62,11 @@ func (e *expectations) finish(found *mistakes) error {
 	e.suite.Name = "policy eval"
 	switch {
 	case e.suite.Tests == 0:
-		e.suite.Add(junit.Case{Name: "a request has an expectation", Class: "run", Skipped: &junit.Message{Message: `Add "expect" to the requests.`}})
+		e.suite.Add(junit.Case{Name: "a request has an expectation", Class: "run",
+			Skipped: &junit.Message{Message: `Add "expect" to the requests.`}})
 	case exit != nil && e.suite.Failures == 0:
-		e.suite.Add(junit.Case{Name: "the result is conclusive", Class: "run", Error: &junit.Message{Message: "The command's output says why it is not."}})
+		e.suite.Add(junit.Case{Name: "the result is conclusive", Class: "run",
+			Error: &junit.Message{Message: "The command's output says why it is not."}})
 	}
 	return cmp.Or(junit.Write(e.junit, e.suite), exit)
 }

@@ -69,7 +69,8 @@ resources:
 		"another included file":    {service, "alarms.yml", "methods.yml", cli.ExitUnknown, "serverless print`."},
 		"events in their own file": {included, "nodejs20", "nodejs22", cli.ExitUnknown, "serverless print`."},
 	} {
-		c := diffCmd{Old: writeFile(t, "old", test.old), New: writeFile(t, "new", strings.Replace(test.old, test.from, test.to, 1)), ExitCode: true}
+		c := diffCmd{Old: writeFile(t, "old", test.old), New: writeFile(t, "new", strings.Replace(test.old, test.from, test.to, 1)),
+			ExitCode: true}
 		out, err := outcomeOf(func(g *cli.Globals) error { return c.Run(t.Context(), g) })
 		if !errors.Is(err, test.want) || !strings.Contains(out, test.says) {
 			t.Errorf("%s: got %v, want %v and %q\n%s", name, err, test.want, test.says, out)

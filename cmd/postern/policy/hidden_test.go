@@ -36,7 +36,8 @@ func TestPlaceholdersHideNoChange(t *testing.T) {
 	}
 	test := evalCmd{}
 	test.File = writeFile(t, "policy", template)
-	test.Requests = writeFile(t, "requests", `{"resource": "arn:aws:execute-api:us-west-2:123456789012:abcde12345/prod/GET/a", "expect": "deny"}`)
+	test.Requests = writeFile(t, "requests",
+		`{"resource": "arn:aws:execute-api:us-west-2:123456789012:abcde12345/prod/GET/a", "expect": "deny"}`)
 	var output strings.Builder
 	if err := test.Run(t.Context(), &cli.Globals{Stdout: &output, Stderr: &output}); !errors.Is(err, cli.ExitUnknown) {
 		t.Errorf("a test of a template: got %v:\n%s", err, &output)

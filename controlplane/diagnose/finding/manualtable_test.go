@@ -42,7 +42,8 @@ var otherDoubts = []manualEntry{
 	{"service-endpoint", serverGates, "A program's AWS call passes a VPC endpoint whose policy Postern does not apply to it."},
 	{"dns-profile", "staleness, chaos sweep", "The limit held under a fast DNS profile, but AWS's delays could exceed it."},
 	{"failed-requests", "staleness, chaos run", "Requests failed, and no limit covers them. Or the edges answered too few calls for the successes that your program reported."},
-	{"standard-error", "chaos run", "A persistent program reported no failure, but wrote to standard error under a fault that can fail its requests."},
+	{"standard-error", "chaos run",
+		"A persistent program reported no failure, but wrote to standard error under a fault that can fail its requests."},
 
 	{"dead-edge", "api bench", "An edge could not be reached, and the other edges took over its requests."},
 	{"not-from-api", "api bench", "Some responses came from a load balancer or another server instead of the API."},

@@ -195,7 +195,8 @@ func TestVersionsAndTags(t *testing.T) {
 	old, newest := put("old"), put("new")
 	marker := l.do("DELETE", file, "", "No Content").Header().Get("X-Amz-Version-Id")
 	l.do("GET", file, "", "NoSuchKey")
-	if got := l.do("GET", "http://localhost/one?versions", "", "OK").Body.String(); !strings.Contains(got, "<DeleteMarker><Key>file</Key><VersionId>"+marker) {
+	if got := l.do("GET", "http://localhost/one?versions", "", "OK").Body.String(); !strings.Contains(got,
+		"<DeleteMarker><Key>file</Key><VersionId>"+marker) {
 		t.Errorf("the versions are %s", got)
 	}
 	if got := l.do("GET", file+"?versionId="+old, "", "OK").Body.String(); got != "old" {

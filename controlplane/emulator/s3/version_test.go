@@ -65,7 +65,8 @@ func TestVersionsFollowAModel(t *testing.T) {
 				current := modelVersion{}
 				for i, v := range model[key] {
 					want = append(want, fmt.Sprint(key, v, i > 0))
-					if found, _ := s.GetObject(ctx, &s3v1.GetObjectRequest{Bucket: "pets", Key: key, VersionId: v.id}); found.GetObject().GetEtag() != v.content {
+					if found, _ := s.GetObject(ctx,
+						&s3v1.GetObjectRequest{Bucket: "pets", Key: key, VersionId: v.id}); found.GetObject().GetEtag() != v.content {
 						t.Fatalf("seed %d: %v of %q is %v", seed, v, key, found)
 					}
 					current = model[key][0]

@@ -58,7 +58,8 @@ func TestProfilesKeepOnlyWhatTheClusterKnows(t *testing.T) {
 		}
 		env := e.Variables
 		profile := env.ReadProfiles()[env.Profile()]
-		got := strings.Join([]string{env.Profile(), profile["aws_access_key_id"] + profile["source_profile"], env.Region() + profile["region"]}, " ")
+		got := strings.Join([]string{env.Profile(), profile["aws_access_key_id"] + profile["source_profile"],
+			env.Region() + profile["region"]}, " ")
 		if got != want || env["AWS_ACCESS_KEY_ID"] != "" || env["AWS_ENDPOINT_URL_S3_CONTROL"] == "" {
 			t.Errorf("with the profile %q, got %q, want %q; the variables are %v", selected, got, want, env)
 		}

@@ -115,7 +115,8 @@ func deployAPIs(ctx context.Context, l *lab) error {
 	})
 	for i := 0; i < l.size && err == nil; i++ {
 		var id string
-		if id, err = l.send(ctx, http.MethodPost, "/restapis?mode=import&endpointConfigurationTypes=PRIVATE", l.drawAPI(5+l.random.IntN(11))); err == nil {
+		if id, err = l.send(ctx, http.MethodPost, "/restapis?mode=import&endpointConfigurationTypes=PRIVATE",
+			l.drawAPI(5+l.random.IntN(11))); err == nil {
 			_, err = l.send(ctx, http.MethodPost, "/restapis/"+id+"/deployments", `{"stageName": "prod"}`)
 		}
 	}

@@ -19,7 +19,8 @@ import (
 const factor = 10
 
 func main() {
-	binary := flag.String("binary", "bin/postern", "the binary of the commands and the cluster; the library posterntest is always this checkout's")
+	binary := flag.String("binary", "bin/postern",
+		"the binary of the commands and the cluster; the library posterntest is always this checkout's")
 	only := flag.String("only", "", "measure only the features whose names match this regular expression")
 	seed := flag.Uint64("seed", 1, "the seed of the inputs")
 	flag.Parse()

@@ -46,7 +46,8 @@ func measure(ctx context.Context, binary string, f feature, size int, seed uint6
 	var pids []int
 	if f.needsCluster {
 		var addresses setup.Addresses
-		dev, err := clusters.Launch(ctx, exec.Command(binary, "dev", "--ports", "auto", "--nodes", "1", "--dns-profile", "instant"), l.dir, &addresses)
+		dev, err := clusters.Launch(ctx, exec.Command(binary, "dev", "--ports", "auto", "--nodes", "1", "--dns-profile", "instant"), l.dir,
+			&addresses)
 		if err != nil {
 			return c, err
 		}
