@@ -2,7 +2,9 @@ package experiment
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -87,6 +89,25 @@ func TestProgramReplacesTheClientOfAFile(t *testing.T) {
 	for _, mistake := range []string{"[a]", "{"} {
 		if got, err := AsQuestionAbout(program, []byte(mistake)); err != nil || string(got) != mistake {
 			t.Errorf("%s became %s, %v", mistake, got, err)
+		}
+	}
+}
+
+func TestCommandKeepsItsWords(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	pieces := []string{"\n", "  ", "\t", "def f():", "- a", "# b", `"`, "'", "\\", "1", "null", "é", "\r\n"}
+	for range 500 {
+		var script string
+		for range r.IntN(6) {
+			script += pieces[r.IntN(len(pieces))]
+		}
+		want := []string{"python3", "-c", script}
+		text, err := AsQuestionAbout(Client{Command: want}, []byte("title: t\ndescription: d\nmethod: ["+killLeader+"]\n"))
+		if err != nil {
+			t.Fatalf("%q: %v", script, err)
+		}
+		if e, mistakes := Parse(text); len(mistakes) > 0 || !slices.Equal(e.Client.Command, want) {
+			t.Fatalf("%q became:\n%s%v", script, text, mistakes)
 		}
 	}
 }

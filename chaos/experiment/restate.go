@@ -55,6 +55,25 @@ func AsQuestionAbout(c Client, text []byte) ([]byte, error) {
 	return encode(root)
 }
 
+// MarshalYAML implements yaml.Marshaler. It quotes the words of the command, because the encoder writes an invalid block for a
+// script that begins with white space.
+func (c Client) MarshalYAML() (any, error) {
+	type withoutMethods Client
+	rest := withoutMethods(c)
+	rest.Command = nil
+	var node yaml.Node
+	if err := node.Encode(rest); err != nil || len(c.Command) == 0 {
+		return &node, err
+	}
+	node.Style = 0
+	command := ensureKey(&node, "command")
+	command.Kind = yaml.SequenceNode
+	for _, word := range c.Command {
+		command.Content = append(command.Content, nodeOf(&document.Value{Kind: document.Text, Text: word}))
+	}
+	return &node, nil
+}
+
 // ensureOwnExtension returns the extension postern, and adds it if it is missing.
 func ensureOwnExtension(root *yaml.Node) *yaml.Node {
 	extensions := ensureKey(root, "extensions")
