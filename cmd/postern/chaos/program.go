@@ -95,7 +95,6 @@ func (c *runCmd) programFlags() (f flags) {
 			f = append(f, "--"+name, strings.Join(values, ","))
 		}
 	}
-	add("dir", c.Dir)
 	add("from", c.From)
 	add("subnet", c.Subnet)
 	add("security-group", c.SecurityGroup...)
