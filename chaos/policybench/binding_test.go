@@ -56,7 +56,7 @@ func TestGeneratedRequestsFollowBind(t *testing.T) {
 		{"aws:useragent=curl", "aws:SourceVpce=vpce-1", "aws:SourceIp", "aws:VpcSourceIp=10.0.0.1"},
 	} {
 		s := boundSubject(t, bind...)
-		queries, _, err := reach(s.main, Binding{values: bind, known: s.known}.searchOptions())
+		queries, _, err := reach(t.Context(), s.main, Binding{values: bind, known: s.known}.searchOptions())
 		if err != nil || len(queries) == 0 {
 			t.Fatalf("--bind %v: got %d requests and the error %v, want some requests", bind, len(queries), err)
 		}

@@ -2,6 +2,7 @@ package policybench
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -30,7 +31,9 @@ const sourceIPKey = "aws:sourceip"
 
 // reach generates, for each statement of a policy, a request that the statement decides. For a long policy, it samples evenly
 // spaced statements. All requests have the values that options fix. They get past the compared policies too, where they can.
-func reach(f *Policy, options diff.Options, compared ...*Policy) (queries []*policy.Query, unreached []int, err error) {
+func reach(
+	ctx context.Context, f *Policy, options diff.Options, compared ...*Policy,
+) (queries []*policy.Query, unreached []int, err error) {
 	search, err := newRequestSearch(f, compared, f.withoutAbsentKeys(options))
 	if err != nil {
 		return nil, nil, err
@@ -45,6 +48,9 @@ func reach(f *Policy, options diff.Options, compared ...*Policy) (queries []*pol
 	for i := range f.doc.Statements() {
 		if i%step != 0 && !isFirstOf(allows, i) && !isFirstOf(denies, i) {
 			continue
+		}
+		if ctx.Err() != nil {
+			return nil, nil, context.Cause(ctx)
 		}
 		var avoided []int
 		if slices.Contains(allows, i) {
@@ -145,18 +151,18 @@ func addGiven(q, given *policy.Query) {
 	if given == nil {
 		return
 	}
-	context := maps.Clone(given.Context)
+	keys := maps.Clone(given.Context)
 	for name, values := range q.Context {
 		if key, isKey := policy.LookupKey(name); !isKey || given.Context[key.String()] == nil {
-			context[name] = values
+			keys[name] = values
 		}
 	}
-	q.Context = context
+	q.Context = keys
 }
 
 // generateRequests returns requests that reach the statements of the policies. Policies that are compared are
 // each measured with all of these requests.
-func (c *Config) generateRequests() (all []*policy.Query, err error) {
+func (c *Config) generateRequests(ctx context.Context) (all []*policy.Query, err error) {
 	options := c.Binding.searchOptions()
 	if options.Under == "" && (options.Given == nil || options.Given.Resource == "") {
 		// The requests for a source must go to the API of the deployed policy that it is compared with.
@@ -165,7 +171,7 @@ func (c *Config) generateRequests() (all []*policy.Query, err error) {
 		}
 	}
 	for _, f := range c.Policies {
-		queries, unreached, err := reach(f, options, c.Policies...)
+		queries, unreached, err := reach(ctx, f, options, c.Policies...)
 		switch {
 		case err != nil:
 			return nil, fmt.Errorf("%s: make requests: %w", f.name, err)

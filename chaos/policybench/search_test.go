@@ -1,6 +1,8 @@
 package policybench
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -40,7 +42,7 @@ func TestRequestsGetPastOtherStatements(t *testing.T) {
 			[]int{3, 4},
 		},
 	} {
-		queries, err := (&Config{Policies: c.policies}).generateRequests()
+		queries, err := (&Config{Policies: c.policies}).generateRequests(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -48,5 +50,21 @@ func TestRequestsGetPastOtherStatements(t *testing.T) {
 		if got := c.policies[0].unreached; len(foreign) != 1 || !slices.Equal(got, c.unreached) {
 			t.Errorf("%s: %d requests stop at the guard, and %v are unreached; want 1 and %v", name, len(foreign), got, c.unreached)
 		}
+	}
+}
+
+func TestInterruptEndsTheSearchForRequests(t *testing.T) {
+	doc, err := policy.Parse([]byte(`{"Statement":{"Effect":"Allow","Principal":"*","Action":"execute-api:Invoke","Resource":"*"}}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	f, err := NewPolicy("test", doc, policy.PrivateResourcePolicy)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, interrupt := context.WithCancel(t.Context())
+	interrupt()
+	if queries, err := (&Config{Policies: []*Policy{f}}).generateRequests(ctx); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %d requests and the error %v, want the interruption", len(queries), err)
 	}
 }

@@ -2,6 +2,7 @@ package policybench
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"time"
@@ -87,13 +88,13 @@ func (e *RequestError) Error() string { return fmt.Sprintf("request %d: %v", e.P
 
 // newSubjects returns a subject for each of c.Policies, or else for each built-in workload. The subjects of c.Policies
 // share their other policies and their requests.
-func (c *Config) newSubjects() (subjects []*subject, err error) {
+func (c *Config) newSubjects(ctx context.Context) (subjects []*subject, err error) {
 	if len(c.Policies) == 0 {
 		return builtInSubjects(c.Workloads)
 	}
 	queries := c.Requests
 	if len(queries) == 0 {
-		if queries, err = c.generateRequests(); err != nil {
+		if queries, err = c.generateRequests(ctx); err != nil {
 			return nil, err
 		}
 	}
