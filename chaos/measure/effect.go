@@ -66,7 +66,9 @@ type Figures struct {
 	Requests int `json:"requests"`
 	Errors   int `json:"errors"`
 	// Rate is the number of requests that were sent per second.
-	Rate         *float64 `json:"per_second"`
+	Rate *float64 `json:"per_second"`
+	// AttemptRate is the rate at which a program's calls have reached the edges, or nil unless that is above Rate.
+	AttemptRate  *float64 `json:"attempts_per_second,omitempty"`
 	ErrorPercent *float64 `json:"error_percent"`
 	P50          *Latency `json:"p50"`
 	P99          *Latency `json:"p99"`
@@ -161,7 +163,9 @@ func (s *Set) effectOf(f Fault, samples map[string][]calls.Sample, horizon int64
 			}
 			if effect.IsAtClient && figures.Rate != nil {
 				// A program reports one result for all attempts of a request.
-				figures.Rate = new(max(*figures.Rate, s.rateAtEdges(w)))
+				if attempts := s.rateAtEdges(w); attempts > *figures.Rate {
+					figures.AttemptRate = &attempts
+				}
 			}
 			if effect.IsAtClient && figures.Requests > 0 {
 				// These requests are no sample. They are few if each of them hangs.

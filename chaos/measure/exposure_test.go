@@ -134,16 +134,19 @@ func TestPooledProgramMayMissAFaultOfDNS(t *testing.T) {
 	}
 }
 
-func TestRateIncludesRetries(t *testing.T) {
-	rateWith := func(attemptsPerSecond int) float64 {
+func TestRetriesHaveTheirOwnRate(t *testing.T) {
+	figuresWith := func(attemptsPerSecond int) Figures {
 		s := recordAt(history.AtClient, false, failing(0, 0))
 		s.Add(faultAt(5, "api all status 503"))
 		for i := range 20 * attemptsPerSecond {
 			s.AddArrival("edge1", epoch.Add(time.Duration(i)*time.Second/time.Duration(attemptsPerSecond)))
 		}
-		return *s.Summary([]Step{step(5, 8)}).Effects[0].Services[0].Periods[experiment.PeriodDuring].Rate
+		return s.Summary([]Step{step(5, 8)}).Effects[0].Services[0].Periods[experiment.PeriodDuring]
 	}
-	if few, many := rateWith(2), rateWith(400); few != 10 || many != 400 {
-		t.Errorf("got the rates %v and %v, want the program's 10 results and the 400 attempts", few, many)
+	if few := figuresWith(2); *few.Rate != 10 || few.AttemptRate != nil {
+		t.Errorf("got the rates %v and %v, want only the program's 10 results", *few.Rate, few.AttemptRate)
+	}
+	if many := figuresWith(400); *many.Rate != 10 || *many.AttemptRate != 400 {
+		t.Errorf("got the rates %v and %v, want the program's 10 results and the 400 attempts", *many.Rate, *many.AttemptRate)
 	}
 }

@@ -271,7 +271,12 @@ func (l *readingList) addPeriod(service measure.ServiceEffect, period experiment
 		l.add(latency("p50", prominence, medianResolution), milliseconds(f.P50.Time), f.P50.IsFailure)
 	}
 	if f.Rate != nil && service.Group == calls.Own {
-		l.add(figure("rate", PerSecond, detail, 1), *f.Rate, false)
+		rate := figure("rate", PerSecond, detail, 1)
+		l.add(rate, *f.Rate, false)
+		if f.AttemptRate != nil {
+			// This widens the spread, so retries count against an upper limit, and never help to reach a lower limit.
+			l.add(rate, *f.AttemptRate, false)
+		}
 	}
 	if period != experiment.PeriodDuring {
 		return

@@ -170,6 +170,9 @@ func (t Threshold) judge(readings []Reading) verdict.Threshold {
 	if r.Unit == Percent && r.requests > 0 {
 		judged.Observed += " of " + wording.Counted(r.requests, "request")
 	}
+	if r.Unit == PerSecond && r.IsAtClient && !t.isFloor {
+		judged.Observed += ", including any retries"
+	}
 	if r.isUnfinished {
 		judged.Observed = "it was at least " + r.Unit.Format(value)
 	}

@@ -168,3 +168,26 @@ func TestEachFaultNeedsEnoughRequests(t *testing.T) {
 		}
 	}
 }
+
+func TestRetriesCountOnlyAgainstAnUpperLimit(t *testing.T) {
+	during := measure.Figures{Requests: 12, ErrorPercent: new(0.0), Rate: new(2.0), AttemptRate: new(17.0)}
+	own := measure.ServiceEffect{
+		Service: measure.Service{Group: calls.Own}, IsAtClient: true,
+		Periods: map[experiment.Period]measure.Figures{experiment.PeriodDuring: during},
+	}
+	readings := readingsOf(verdict.Outcome{}, measure.Summary{Effects: []measure.Effect{{Services: []measure.ServiceEffect{own}}}})
+	for text, want := range map[string]verdict.Result{
+		"own rate during > 1/s":  verdict.Held,
+		"own rate during > 5/s":  verdict.Deviated,
+		"own rate during < 5/s":  verdict.Deviated,
+		"own rate during < 20/s": verdict.Held,
+	} {
+		threshold, err := ParseThreshold(text, &experiment.Experiment{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := threshold.judge(readings); got.Result != want {
+			t.Errorf("%s: got %v, because %s; want %v", text, got.Result, got.Observed, want)
+		}
+	}
+}
