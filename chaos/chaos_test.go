@@ -262,3 +262,15 @@ func TestEverySeedEnds(t *testing.T) {
 		}
 	}
 }
+
+func TestNoEdgeDeniesTheProgramOfARandomExperiment(t *testing.T) {
+	for hasProgram, want := range map[bool]time.Duration{false: experiment.TestedBound, true: 0} {
+		e, mistakes := experiment.Parse(Random{Lasts: time.Minute, HasProgram: hasProgram}.Experiment(2))
+		if len(mistakes) > 0 {
+			t.Fatal(mistakes)
+		}
+		if got := e.ClusterWith(experiment.Cluster{}).MaxStaleness[experiment.EdgeName(2)]; got != want {
+			t.Errorf("with a program = %t, edge2 has the bound %v, want %v", hasProgram, got, want)
+		}
+	}
+}

@@ -24,6 +24,8 @@ type Random struct {
 	Kinds []string
 	// FixedMembers keeps a seed from choosing MembershipKind.
 	FixedMembers bool
+	// HasProgram leaves out the staleness bound of one edge, whose denials would count as errors of the user's program.
+	HasProgram bool
 }
 
 const (
@@ -55,7 +57,11 @@ func (r Random) Experiment(seed uint64) []byte {
 	}
 	description := fmt.Sprintf("Random faults of the kinds %s, which may overlap. No guarantee may be violated.",
 		strings.Join(names, ", "))
-	return formatExperiment(fmt.Sprintf("Faults of seed %d", seed), description, s.steps)
+	title := fmt.Sprintf("Faults of seed %d", seed)
+	if r.HasProgram {
+		return formatExperimentOn("{}", title, description, s.steps)
+	}
+	return formatExperiment(title, description, s.steps)
 }
 
 func (r Random) chooseKinds(d *dice) (chosen []faultKind) {

@@ -22,10 +22,15 @@ type faultStep struct {
 
 // formatExperiment returns the text of an experiment file that runs the given steps.
 func formatExperiment(title, description string, steps []faultStep) []byte {
+	// One edge has a staleness bound and the other has none, so that faults can exercise both guarantees 7 and 8.
+	return formatExperimentOn(fmt.Sprintf("{max_staleness: {edge2: %v}}", experiment.TestedBound), title, description, steps)
+}
+
+// formatExperimentOn is formatExperiment for the cluster that a YAML value describes.
+func formatExperimentOn(cluster, title, description string, steps []faultStep) []byte {
 	var b strings.Builder
 	fmt.Fprintf(&b, "title: %q\ndescription: %q\n", title, description)
-	// One edge has a staleness bound and the other has none, so that faults can exercise both guarantees 7 and 8.
-	fmt.Fprintf(&b, "extensions: [{name: postern, cluster: {max_staleness: {edge2: %v}}}]\nmethod:\n", experiment.TestedBound)
+	fmt.Fprintf(&b, "extensions: [{name: postern, cluster: %s}]\nmethod:\n", cluster)
 	var now, end time.Duration
 	for i, s := range steps {
 		begins := now + s.delay

@@ -75,7 +75,7 @@ func (c *randomCmd) Run(ctx context.Context, g *cli.Globals) error {
 	if len(c.Command) > 0 && !slices.Contains(c.arguments, "--") {
 		return cli.Usagef("unexpected argument %q: put a program after --", c.Command[0])
 	}
-	random := chaos.Random{Lasts: c.For, Apart: c.Apart, Kinds: c.Kinds, FixedMembers: c.Sim || c.Dir != ""}
+	random := chaos.Random{Lasts: c.For, Apart: c.Apart, Kinds: c.Kinds, FixedMembers: c.Sim || c.Dir != "", HasProgram: len(c.Command) > 0}
 	c.drawn = true
 	source := slices.Concat(flags{"random", "--for", c.For.String()}, c.scheduleFlags())
 	run := runCmd{onCluster: c.onCluster, simulated: c.simulated, ownProgram: c.ownProgram, thresholdFlag: c.thresholdFlag, Command: c.Command}
