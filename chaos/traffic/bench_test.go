@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -66,6 +67,20 @@ func TestSendReachesTheChosenEdge(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestConnectingSparesASlowBackend(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var calls atomic.Int32
+		slow := func(http.ResponseWriter, *http.Request) {
+			calls.Add(1)
+			time.Sleep(time.Second)
+		}
+		c := serve(t, slow)
+		if c.ConnectToAllEdges(t.Context()); len(c.UnreachedEdges()) > 0 || calls.Load() != 2 {
+			t.Errorf("%d calls did not reach %v, want only the first round of 2 calls", calls.Load(), c.UnreachedEdges())
+		}
+	})
 }
 
 // stalling returns a handler that sends no response until some time after its first request.

@@ -116,19 +116,29 @@ func (c *Client) ConnectToAllEdges(ctx context.Context) history.Line {
 	defer stop()
 	var mu sync.Mutex
 	last := history.Line{Outcome: history.Failed, Error: "no request was sent"}
-	attempts := attemptsPerEdge * max(len(c.cfg.Edges), len(c.cfg.Addresses), 2)
-	schedule := pace.Schedule{Every: 20 * time.Millisecond, InFlight: 32, Queue: true, Count: attempts}
-	schedule.Run(searching, func(int, time.Time) {
+	hasFailed := false
+	attempt := func(int, time.Time) {
 		line, _ := c.send(searching, nil, AnyEdge)
 		mu.Lock()
 		defer mu.Unlock()
 		if line.Outcome == history.OK || last.Outcome != history.OK {
 			last = line
 		}
+		hasFailed = hasFailed || line.Outcome != history.OK
 		if len(c.cfg.Edges) > 0 && len(c.UnreachedEdges()) == 0 {
 			stop()
 		}
-	})
+	}
+	// The rounds begin small and double, because one burst of all attempts can overload a slow backend.
+	round := max(len(c.cfg.Edges), len(c.cfg.Addresses), 2)
+	for left := attemptsPerEdge * round; left > 0 && searching.Err() == nil; round *= 2 {
+		if hasFailed || round > left {
+			// After a failure, each further round could take a whole timeout.
+			round = left
+		}
+		pace.Schedule{Every: 20 * time.Millisecond, InFlight: 32, Queue: true, Count: round}.Run(searching, attempt)
+		left -= round
+	}
 	return last
 }
 
