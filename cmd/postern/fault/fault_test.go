@@ -12,6 +12,7 @@ func TestBreakArguments(t *testing.T) {
 		"fault add link n1 n2 cut --for 30s":                   "fault add --for 30s -- link n1 n2 cut",
 		"fault add --for=30s -o json clock n1 jump -1h":        "fault add --for=30s -o json -- clock n1 jump -1h",
 		"fault add -ojson disk n1 hang --dir d -- curl -s --x": "fault add -ojson --dir d -- disk n1 hang -- curl -s --x",
+		"-o json fault add api a down -- true":                 "fault add -o json -- api a down -- true",
 		"fault add disk --help":                                "fault add --help -- disk",
 		"fault add disk n1 hang --for":                         "fault add --for -- disk n1 hang",
 		"fault add --help":                                     "fault add --help --",
