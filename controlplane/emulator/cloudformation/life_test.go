@@ -436,6 +436,22 @@ func TestStackIsDeletedByForce(t *testing.T) {
 	}
 }
 
+func TestBucketOfAStackKeepsItsVersions(t *testing.T) {
+	t.Parallel()
+	s := stacksOn(t, startNode(t))
+	const bucket = "Resources:\n  Bucket: {Type: AWS::S3::Bucket, Properties: {BucketName: code%s}}"
+	s.deploy("shop", fmt.Sprintf(bucket, ", VersioningConfiguration: {Status: Enabled}"), "CREATE_COMPLETE")
+	s.put("/code/app.zip", "one")
+	s.put("/code/app.zip", "two")
+	if _, listed := s.send(http.MethodGet, "/code?versions", "s3", ""); strings.Count(listed, "<Version>") != 2 {
+		t.Errorf("got %s, want two versions", listed)
+	}
+	s.deploy("shop", fmt.Sprintf(bucket, ""), "UPDATE_COMPLETE")
+	if _, setting := s.send(http.MethodGet, "/code?versioning", "s3", ""); !strings.Contains(setting, "Suspended") {
+		t.Errorf("got %s, want suspended versioning", setting)
+	}
+}
+
 func TestChangeSetSaysWhatFollowsAFailure(t *testing.T) {
 	t.Parallel()
 	s := stacksOn(t, startNode(t))

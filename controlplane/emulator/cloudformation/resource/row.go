@@ -48,7 +48,7 @@ type row struct {
 	// idle lists the properties that Postern accepts but that have no effect. The stack's events tell the
 	// user about them.
 	idle []string
-	// allIdle means that no property has an effect, except the name and the tags.
+	// allIdle means that no property has an effect, except the name, the tags and those in apart.
 	allIdle bool
 	// usual holds default values for request members that a template may omit.
 	usual values

@@ -533,7 +533,8 @@ var rows = map[string]row{
 		name:    "BucketName",
 		longest: 63,
 		lower:   true,
-		finish:  bucketAttributes,
+		finish:  finishBucket,
+		apart:   []separate{{property: "VersioningConfiguration"}},
 		allIdle: true,
 	},
 	"AWS::S3::BucketPolicy": {

@@ -230,7 +230,7 @@ func (s *Step) NoteIdle(idle []string) {
 // isIdle reports whether a property has no effect.
 func (s *Step) isIdle(name string) bool {
 	if s.row.allIdle {
-		return name != s.row.name && name != SchemaOf(s.kind).Tags.Property
+		return name != s.row.name && name != SchemaOf(s.kind).Tags.Property && !s.row.isApart(name)
 	}
 	return slices.Contains(s.row.idle, name) || s.lackingMember(name) != nil
 }

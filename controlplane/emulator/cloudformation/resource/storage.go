@@ -1,6 +1,12 @@
 package resource
 
 import (
+	"cmp"
+	"encoding/xml"
+	"slices"
+	"strings"
+
+	"github.com/posternhq/postern/controlplane/emulator/cloudformation/tree"
 	"github.com/posternhq/postern/controlplane/service"
 )
 
@@ -16,7 +22,16 @@ func overwriteParameter(s *Step) {
 
 func groupAttributes(s *Step) { s.attributes["Arn"] = s.arn("logs", "log-group:"+s.physical+":*") }
 
-func bucketAttributes(s *Step) {
+func finishBucket(s *Step) {
+	if slices.Contains(s.changed(), "VersioningConfiguration") {
+		// S3 cannot turn versioning off, so a template that drops the property suspends it.
+		configuration, _ := s.values["VersioningConfiguration"].(map[string]any)
+		var status strings.Builder
+		text, _ := tree.Text(configuration["Status"])
+		_ = xml.EscapeText(&status, []byte(cmp.Or(text, "Suspended")))
+		document := "<VersioningConfiguration><Status>" + status.String() + "</Status></VersioningConfiguration>"
+		s.run("s3.PutBucketSetting", values{"Bucket": s.physical, "Setting": "BucketVersioning", "Document": document})
+	}
 	region := service.CallerOf(s.ctx).Region
 	s.attributes = values{
 		"Arn":                 "arn:aws:s3:::" + s.physical,
