@@ -11,9 +11,12 @@ import (
 	"github.com/posternhq/postern/internal/outage"
 )
 
+// Draw decides what happens to a request, of which it gets the first bytes.
+type Draw func(beginning []byte, inHandshake bool) outage.Effect
+
 // Degrade applies outages to a connection to a server. It does not parse requests, so a request is taken to begin when the
 // client sends first, or after the server has sent something.
-func Degrade(ctx context.Context, server net.Conn, client io.Writer, draw func(inHandshake bool) outage.Effect) net.Conn {
+func Degrade(ctx context.Context, server net.Conn, client io.Writer, draw Draw) net.Conn {
 	return &degradedConn{Conn: server, ctx: ctx, client: client, draw: draw}
 }
 
@@ -21,8 +24,7 @@ type degradedConn struct {
 	net.Conn
 	ctx    context.Context
 	client io.Writer
-	// draw decides what happens to the next request.
-	draw func(inHandshake bool) outage.Effect
+	draw   Draw
 	// inRequest is set from the start of a request until the target responds.
 	inRequest atomic.Bool
 	// cutter is nil unless the response to the current request breaks.
@@ -60,7 +62,7 @@ func (c *degradedConn) Write(p []byte) (int, error) {
 	if !c.dropping && !c.inRequest.Swap(true) {
 		inHandshake := c.encrypted && bytes.HasPrefix(p, []byte{TLSHandshakeRecord})
 		c.cutter.Store(nil)
-		switch effect := c.draw(inHandshake); {
+		switch effect := c.draw(p, inHandshake); {
 		case effect.Dropped:
 			c.dropping = true
 		case !effect.Wait(c.ctx):
