@@ -25,6 +25,7 @@ import (
 	"github.com/posternhq/postern/internal/vpc/vpcclient"
 	"github.com/posternhq/postern/internal/vpc/vpcserver"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )
 
 // Options describes a Host. The flags of `vpc exec` explain the fields.
@@ -85,10 +86,11 @@ const silentWait = 2 * time.Second
 
 // Enter creates a Host whose programs get an environment. The caller must close it.
 func Enter(ctx context.Context, g *cli.Globals, c Options, environment []string) (*Host, error) {
-	admin, closeConn, err := c.Admin()
+	conn, closeConn, err := c.Conn()
 	if err != nil {
 		return nil, err
 	}
+	admin := adminv1.NewAdminClient(conn)
 	h := &Host{options: c, environment: environment, cleanups: []func(){closeConn}}
 	notice := time.AfterFunc(silentWait, func() {
 		cli.Fprintf(g.Stderr, "postern: waiting for the control plane at %s, which is slow or has no leader; see postern status\n",
@@ -109,7 +111,14 @@ func Enter(ctx context.Context, g *cli.Globals, c Options, environment []string)
 		return err
 	})
 	asCaller := cli.AsCaller(ctx, c.Account, c.Region)
-	err = cmp.Or(h.register(asCaller, g, admin), preparing.Wait())
+	err = h.register(asCaller, g, admin)
+	if status.Code(err) == codes.NotFound && c.VPC == "default" {
+		// An account gets its default VPC with its first call of EC2.
+		if _, ec2Err := ec2v1.NewEC2Client(conn).DescribeVpcs(asCaller, &ec2v1.DescribeVpcsRequest{}); ec2Err == nil {
+			err = h.register(asCaller, g, admin)
+		}
+	}
+	err = cmp.Or(err, preparing.Wait())
 	if err == nil {
 		err = h.startProxy(context.WithoutCancel(asCaller), g, admin)
 	}
