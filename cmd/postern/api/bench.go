@@ -52,8 +52,8 @@ those requests are not errors, but count against the limits unless you pass --ac
 Latency counts from the time at which a request was due. Without --rate, the first half of the run finds the highest
 throughput, and the second half measures the latency at 80% of that throughput.
 
-Before the run, the command repeats the request until every edge has responded, and does not count those requests. It
-does not call other methods or paths, check bodies, or follow redirects. A failure that affects fewer than 7 of all
+The command also sends the request before the run until every edge has responded, and afterwards once to each address.
+It does not call other methods or paths, check bodies, or follow redirects. A failure that affects fewer than 7 of all
 requests on average can go unnoticed. The latency has no limit without --max-p99.`
 }
 

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/posternhq/postern/chaos/measure"
 	"github.com/posternhq/postern/chaos/traffic/bench"
 	"github.com/posternhq/postern/cmd/postern/cli"
 )
@@ -26,8 +27,8 @@ func printBench(g *cli.Globals, r *bench.Report) {
 	if r.Saturated {
 		how += " at saturation"
 	}
-	cli.Fprintf(g.Stdout, "%s: %s %s\n\n", r.Request, cli.Thousands(r.Throughput), how)
-	row := []string{cli.Thousands(r.Rate) + " requests/s"}
+	cli.Fprintf(g.Stdout, "%s: %s %s\n\n", r.Request, formatRate(r.Throughput), how)
+	row := []string{formatRate(r.Rate) + " requests/s"}
 	for _, p := range []struct{ fraction, ms float64 }{
 		{0.5, r.Latency.P50}, {0.9, r.Latency.P90}, {0.99, r.Latency.P99}, {0.999, r.Latency.P999}, {1, r.Latency.Max},
 	} {
@@ -70,4 +71,12 @@ func printBench(g *cli.Globals, r *bench.Report) {
 	}
 	cli.Fprintln(g.Stdout)
 	cli.PrintEvidence(g.Stdout, r.Evidence)
+}
+
+// formatRate keeps the fraction of a low rate, which would otherwise be printed as 0.
+func formatRate(perSecond float64) string {
+	if perSecond < 10 {
+		return measure.FormatNumber(perSecond)
+	}
+	return cli.Thousands(perSecond)
 }
