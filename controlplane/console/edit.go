@@ -111,7 +111,7 @@ const (
 func checkNewKey(values url.Values) error {
 	if path := values[entryPathField]; len(path) == 2 {
 		if key := strings.TrimSpace(path[1]); slices.Contains(values[existingKeyField], key) {
-			return apierr.Conflict("%s exists already. Edit that entry to change its value.", key)
+			return apierr.AlreadyExists(apierr.Conflict("%s exists already. Edit that entry to change its value.", key))
 		}
 	}
 	return nil
