@@ -1,0 +1,60 @@
+package relay
+
+import (
+	"bytes"
+	"io"
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/posternhq/postern/internal/outage"
+	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
+)
+
+// echoConn returns what was written to it.
+type echoConn struct {
+	net.Conn
+	pending  bytes.Buffer
+	received string
+}
+
+func (c *echoConn) Read(p []byte) (int, error) { return c.pending.Read(p) }
+
+func (c *echoConn) Write(p []byte) (int, error) {
+	c.received += string(p)
+	return c.pending.Write(p)
+}
+
+func TestDegradeAppliesEachEffect(t *testing.T) {
+	const handshake = "\x16hello"
+	for name, c := range map[string]struct {
+		effect                      outage.Effect
+		request, received, response string
+		breaks, isAnswered          bool
+	}{
+		"none":            {request: "ping", received: "ping", response: "ping"},
+		"down":            {effect: outage.Effect{Dropped: true}, request: "ping"},
+		"status":          {effect: outage.Effect{Status: 503}, request: "ping", breaks: true, isAnswered: true},
+		"status over TLS": {effect: outage.Effect{Status: 503}, request: handshake, breaks: true},
+		"refuse":          {effect: outage.Effect{Break: &outagev1.Break{}}, request: "ping", breaks: true},
+		"cut": {
+			effect:  outage.Effect{Break: &outagev1.Break{IsHandled: true, Bytes: 2}},
+			request: "ping", received: "ping", response: "pi", breaks: true,
+		},
+	} {
+		server := &echoConn{}
+		var client strings.Builder
+		conn := Degrade(t.Context(), server, &client, func([]byte, bool) outage.Effect { return c.effect })
+		var response []byte
+		_, err := conn.Write([]byte(c.request))
+		if err == nil {
+			response, err = io.ReadAll(conn)
+		}
+		if server.received != c.received || string(response) != c.response || (err != nil) != c.breaks {
+			t.Errorf("%s: the server got %q, and the client got %q and the error %v", name, server.received, response, err)
+		}
+		if isAnswered := strings.Contains(client.String(), " 503 "); isAnswered != c.isAnswered {
+			t.Errorf("%s: the injected response is %q", name, client.String())
+		}
+	}
+}
