@@ -88,7 +88,8 @@ func TestRefreshKeepsTheChosenObject(t *testing.T) {
 	a, b, api := openPayroll(t)
 	root := must(a.apis.GetRestApi(t.Context(), &apigateway.GetRestApiInput{RestApiId: &api}))(t).RootResourceId
 	create := func(name string) *string {
-		id := must(a.apis.CreateResource(t.Context(), &apigateway.CreateResourceInput{RestApiId: &api, ParentId: root, PathPart: &name}))(t).Id
+		id := must(a.apis.CreateResource(t.Context(),
+			&apigateway.CreateResourceInput{RestApiId: &api, ParentId: root, PathPart: &name}))(t).Id
 		b.refresh()
 		return id
 	}
@@ -111,7 +112,8 @@ func TestRefreshKeepsOpenFormsAndText(t *testing.T) {
 	a.deploy(api, "prod", nil)
 	change := func(op apitypes.Op, name, value string) {
 		patch := []apitypes.PatchOperation{{Op: op, Path: new("/variables/" + name), Value: &value}}
-		must(a.apis.UpdateStage(t.Context(), &apigateway.UpdateStageInput{RestApiId: &api, StageName: new("prod"), PatchOperations: patch}))(t)
+		must(a.apis.UpdateStage(t.Context(),
+			&apigateway.UpdateStageInput{RestApiId: &api, StageName: new("prod"), PatchOperations: patch}))(t)
 		b.refresh()
 	}
 	b.goTo("/console/apis/" + api + "/stages/prod")
@@ -123,7 +125,8 @@ func TestRefreshKeepsOpenFormsAndText(t *testing.T) {
 	b.unfold("Serve another deployment")
 	change(apitypes.OpRemove, "first", "")
 	change(apitypes.OpReplace, "second", "changed")
-	b.expect(`[...document.querySelectorAll("main details[open] > summary")].map(e => e.innerText)`, "Edit variable,Serve another deployment")
+	b.expect(`[...document.querySelectorAll("main details[open] > summary")].map(e => e.innerText)`,
+		"Edit variable,Serve another deployment")
 	b.expect(`document.querySelector(".entry:has(details[open]) .id").innerText`, "second")
 	b.expect(`document.querySelector(".entry details[open] label input").value`, "typed")
 
@@ -206,7 +209,8 @@ func TestMapForgetsTheStageOfAnotherAPI(t *testing.T) {
 	a.settle()
 	b.goTo("/console/map?" + url.Values{"from": {a.vpc}, "api": {first}, "stage": {"test"}}.Encode())
 	b.expect(`[...document.querySelectorAll(".map-box:has(rect)")].filter(box =>
-		[...box.querySelectorAll("a > text")].some(text => 34 + text.getComputedTextLength() > box.querySelector("rect").width.baseVal.value)
+		[...box.querySelectorAll("a > text")].some(text =>
+			34 + text.getComputedTextLength() > box.querySelector("rect").width.baseVal.value)
 	).map(box => box.textContent)`, "")
 	b.choose("API", "toys")
 	b.lacks("GET /pets\n")

@@ -22,7 +22,8 @@ func TestFunctionConcurrencyMakesCallsWait(t *testing.T) {
 		l.deployWaitingFunction(t)
 		l.postern(t, "wait", "--latest")
 		result := l.postern(t, "api", "bench", "--from", l.vpc, "--rate", "20", "--for", "1s", "--path", "/function", "private/test")
-		if said := result.Stdout + result.Stderr; !strings.Contains(said, "Calls waited") || !strings.Contains(said, "--function-concurrency") {
+		said := result.Stdout + result.Stderr
+		if !strings.Contains(said, "Calls waited") || !strings.Contains(said, "--function-concurrency") {
 			t.Errorf("the summary does not name the limit: %+v", result)
 		}
 	}

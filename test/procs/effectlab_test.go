@@ -89,7 +89,8 @@ func (l *effectLab) deployAPI(t *testing.T, conn *grpc.ClientConn, subnet string
 	t.Cleanup(backend.Close)
 	l.backend = backend.Listener.Addr().String()
 	created, err := ec2v1.NewEC2Client(conn).CreateVpcEndpoint(t.Context(), &ec2v1.CreateVpcEndpointRequest{
-		VpcEndpointType: new("Interface"), ServiceName: new("com.amazonaws.us-west-2.execute-api"), VpcId: &l.vpc, SubnetIds: []string{subnet},
+		VpcEndpointType: new("Interface"), ServiceName: new("com.amazonaws.us-west-2.execute-api"),
+		VpcId: &l.vpc, SubnetIds: []string{subnet},
 	})
 	mustAll(t, err)
 	l.endpoint = created.GetVpcEndpoint().GetVpcEndpointId()
@@ -102,7 +103,8 @@ func (l *effectLab) deployAPI(t *testing.T, conn *grpc.ClientConn, subnet string
 	t.Cleanup(function.Close)
 	l.postern(t, "function", "set", "large", function.URL)
 	const definition = `{"openapi": "3.0.1", "info": {"title": %q}, "x-amazon-apigateway-policy": %s, "paths": {
-		"/large": {"get": {"x-amazon-apigateway-integration": {"type": "http_proxy", "httpMethod": "GET", "uri": %q, "timeoutInMillis": %d}}},
+		"/large": {"get": {"x-amazon-apigateway-integration": {"type": "http_proxy", "httpMethod": "GET",
+		"uri": %q, "timeoutInMillis": %d}}},
 		"/function": {"get": {"x-amazon-apigateway-integration": {"type": "aws_proxy", "httpMethod": "POST", "timeoutInMillis": %[4]d,
 		"uri": "arn:aws:apigateway:us-west-2:lambda:path/2015-03-31/functions/arn:aws:lambda:us-west-2:123456789012:function:large/invocations"}}}}}`
 	deploy := func(title string, timeoutMS int, flags ...string) string {
@@ -253,7 +255,8 @@ func (l *effectLab) dial(ctx context.Context, from, address string) (net.Conn, e
 	}
 	user := base64.StdEncoding.EncodeToString([]byte(from + ":x"))
 	fmt.Fprintf(conn, "CONNECT %s HTTP/1.1\r\nHost: %[1]s\r\nProxy-Authorization: Basic %s\r\n\r\n", address, user)
-	response, err := http.ReadResponse(bufio.NewReader(conn), &http.Request{Method: http.MethodConnect}) //nolint:bodyclose // The body is the tunnel.
+	connect := &http.Request{Method: http.MethodConnect}
+	response, err := http.ReadResponse(bufio.NewReader(conn), connect) //nolint:bodyclose // The body is the tunnel.
 	if err == nil && response.StatusCode != http.StatusOK {
 		err = fmt.Errorf("the proxy responds with %s", response.Status)
 	}

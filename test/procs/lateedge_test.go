@@ -15,7 +15,8 @@ func TestFirstProgramBesideACutOffEdge(t *testing.T) {
 	l := newAPILab(t, c.addresses)
 	c.postern(t, "wait", "--latest")
 	c.fault(t, "links", "edge1", "nodes", "cut")
-	result, err := clusters.Run(within(t, patience), binary, "vpc", "exec", "--api", "http://"+c.addresses.API, l.vpc, "--", curl, "-sSf", l.api)
+	result, err := clusters.Run(within(t, patience), binary,
+		"vpc", "exec", "--api", "http://"+c.addresses.API, l.vpc, "--", curl, "-sSf", l.api)
 	if err != nil || result.Exit != 0 || result.Stdout != strings.Repeat("x", largeBody) {
 		t.Errorf("got the exit code %d, %d bytes and %q, %v; want the API's response", result.Exit, len(result.Stdout), result.Stderr, err)
 	}

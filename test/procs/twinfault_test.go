@@ -17,7 +17,8 @@ func TestTimedFaultBesideAnIdenticalHeldFault(t *testing.T) {
 			for lasts, remains := range map[string]bool{"1h": true, "1ms": false} {
 				// The pause lets the short fault expire while the program runs.
 				const program = `"$0" fault add "$1" --for "$2" && sleep 2 && "$0" fault list`
-				held, err := clusters.Run(within(t, patience), binary, "fault", "add", fault, "--min-hits", "0", "--api", "http://"+addresses.API,
+				held, err := clusters.Run(within(t, patience), binary,
+					"fault", "add", fault, "--min-hits", "0", "--api", "http://"+addresses.API,
 					"--", "sh", "-c", program, binary, fault, lasts)
 				mustAll(t, err)
 				if held.Exit != 0 || strings.Count(held.Stdout, fault) != 2 || strings.Contains(held.Stderr, "replaced") {

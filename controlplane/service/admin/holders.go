@@ -56,11 +56,17 @@ func storedLifetime(r *statev1.Record) lifetime {
 // storeIn sets the lifetime of an outage or a DNS fault.
 func (l lifetime) storeIn(r *statev1.Record) {
 	if o := r.GetOutage(); o != nil {
-		o.EndsAt, o.IsHeld, o.Holders, o.EndsAtAfterHolders = l.endsAt, l.isHeld, l.holders, l.endsAtAfterHolders
+		o.EndsAt = l.endsAt
+		o.IsHeld = l.isHeld
+		o.Holders = l.holders
+		o.EndsAtAfterHolders = l.endsAtAfterHolders
 		return
 	}
 	f := r.GetDnsFault()
-	f.EndsAt, f.IsHeld, f.Holders, f.EndsAtAfterHolders = l.endsAt, l.isHeld, l.holders, l.endsAtAfterHolders
+	f.EndsAt = l.endsAt
+	f.IsHeld = l.isHeld
+	f.Holders = l.holders
+	f.EndsAtAfterHolders = l.endsAtAfterHolders
 }
 
 // release removes a holder from a fault's record, and reports whether the fault stays in force. holder is empty if a user
