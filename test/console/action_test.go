@@ -103,8 +103,8 @@ func TestRefreshKeepsTheChosenObject(t *testing.T) {
 	b.press("Delete")
 	b.expectQuestion("the resource /toys")
 	must(a.apis.DeleteResource(t.Context(), &apigateway.DeleteResourceInput{RestApiId: &api, ResourceId: toys}))(t)
-	b.refresh()
-	b.expect(chosen, "undefined")
+	// The page's own refresh may be under way, so read the choice in the same step in which a refresh ends.
+	poll.Until(t, "no resource is chosen", func() bool { return look[bool](b, "renew().then(() => "+chosen+" === undefined)") })
 }
 
 func TestRefreshKeepsOpenFormsAndText(t *testing.T) {
