@@ -102,9 +102,20 @@ func TestRefreshKeepsTheChosenObject(t *testing.T) {
 	b.declineConfirmations()
 	b.press("Delete")
 	b.expectQuestion("the resource /toys")
+
+	// The response to an earlier refresh, which still has the resource, arrives after the next refresh was asked for.
+	look[any](b, `{
+		const send = fetch;
+		window.fetch = (...request) => {
+			window.fetch = send;
+			return send(...request).then(response => new Promise(deliver => { window.release = () => deliver(response); }));
+		};
+		void renew();
+	}`)
+	poll.Until(t, "a response is held", func() bool { return look[bool](b, "Boolean(window.release)") })
 	must(a.apis.DeleteResource(t.Context(), &apigateway.DeleteResourceInput{RestApiId: &api, ResourceId: toys}))(t)
-	// The page's own refresh may be under way, so read the choice in the same step in which a refresh ends.
-	poll.Until(t, "no resource is chosen", func() bool { return look[bool](b, "renew().then(() => "+chosen+" === undefined)") })
+	look[any](b, "Promise.all([renew(), release()])")
+	b.expect(chosen, "undefined")
 }
 
 func TestRefreshKeepsOpenFormsAndText(t *testing.T) {

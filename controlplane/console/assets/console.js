@@ -22,10 +22,15 @@ function restoreEdits() {
   restoring = false;
 }
 
-// renew asks for the page again and changes what differs: what is typed, open or focused stays.
-const renew = source => htmx.ajax('GET', location.pathname + location.search, {
-  source, target: '#main', select: '#main', selectOOB: '#who:outerMorph', swap: 'outerMorph',
-}).then(restoreEdits, () => {});
+// renew asks for the page again and changes what differs: what is typed, open or focused stays. Renewals run one after another,
+// so that an older page never replaces a newer one. htmx's own queue would not do: it does not tell when a queued request has ended.
+let renewal = Promise.resolve();
+function renew() {
+  renewal = renewal.then(() => htmx.ajax('GET', location.pathname + location.search, {
+    target: '#main', select: '#main', selectOOB: '#who:outerMorph', swap: 'outerMorph',
+  })).then(restoreEdits, () => {});
+  return renewal;
+}
 
 // refresh renews the page for changes that others made. The more pages are open, the longer each
 // rests, and they don't ask all at once.
@@ -181,7 +186,7 @@ document.addEventListener('htmx:error', ({detail: {ctx}}) => {
 document.addEventListener('postern-done', async event => {
   history.replaceState(null, '', event.detail.page + location.hash);
   event.target.closest('form')?.reset();
-  await renew(main());
+  await renew();
   main().querySelector('details[data-next]')?.setAttribute('open', '');
 });
 
