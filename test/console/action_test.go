@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/apigateway"
 	apitypes "github.com/aws/aws-sdk-go-v2/service/apigateway/types"
@@ -45,8 +46,8 @@ func TestDeployHappensOnce(t *testing.T) {
 	b.unfold("Deploy API")
 	b.fill("Stage", "zeta")
 	b.press("Deploy")
-	b.until("Live at zeta")
 	b.until("The change is saved.")
+	b.refresh()
 	b.expect(`document.querySelector("#deploy [name=stage_name]").value`, "zeta")
 
 	// This is the second click of a double click. A submission would remove the result at once.
@@ -60,6 +61,7 @@ func TestDeployHappensOnce(t *testing.T) {
 		}
 	}
 	expectDeployments(2)
+	b.until("Live at zeta")
 	b.press("Deploy")
 	b.until("The change is saved.")
 	expectDeployments(3)
@@ -169,6 +171,7 @@ func TestFocusStaysWithItsFault(t *testing.T) {
 	b.goTo("/console/cluster")
 	b.expect(`document.querySelector("#inject td button").getBoundingClientRect().right < innerWidth`, "true")
 	look[any](b, `document.querySelector("[value='fault clear dns-down@ns2']").focus()`)
+	time.Sleep(time.Second) // A row shows the time that is left. Once that has changed, only its ID identifies the row.
 	r.press("fault clear dns-down@ns1")
 	b.refresh()
 	b.expect("document.activeElement.value", "fault clear dns-down@ns2")
