@@ -1,6 +1,8 @@
 package vpcserver
 
 import (
+	"net/netip"
+
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/ec2"
@@ -16,7 +18,9 @@ func (s *Servers) newServer(
 	if req.GetInstanceId() != "" {
 		return s.atInstance(v, c, req)
 	}
-	eni, txn, err := ec2.ServerInterface(s.cfg, v, c, req.GetVpc(), req.GetSubnet(), req.GetSecurityGroups(), name)
+	// A new server has no address yet, and the zero address prefers none.
+	former, _ := netip.ParseAddr(req.GetAddress())
+	eni, txn, err := ec2.ServerInterface(s.cfg, v, c, req.GetVpc(), req.GetSubnet(), req.GetSecurityGroups(), name, former)
 	server := &statev1.Server{VpcId: req.GetVpc(), NetworkInterfaceId: eni.GetNetworkInterfaceId(), Address: eni.GetPrivateIpAddress()}
 	return server, txn, err
 }

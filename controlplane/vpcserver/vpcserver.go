@@ -50,7 +50,8 @@ func New(cfg service.Config) *Servers {
 }
 
 // KeepServer creates a server in a VPC, or renews its lease and records its ports. It also recreates a
-// server that has disappeared, for example after a reset. The server then gets a different address.
+// server that has disappeared, for example after a reset or a pause. That server gets its former address if it is free, because
+// target groups may list it.
 func (s *Servers) KeepServer(ctx context.Context, req *adminv1.KeepServerRequest) (*adminv1.KeepServerResponse, error) {
 	var name string
 	var err error

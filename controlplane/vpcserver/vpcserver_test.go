@@ -199,6 +199,29 @@ func TestExpire(t *testing.T) {
 	}
 }
 
+// TestExpiredServerGetsItsAddressBack checks that a target group, which lists addresses, still leads to the same program.
+func TestExpiredServerGetsItsAddressBack(t *testing.T) {
+	l := newLab(t)
+	keep := func(name string, former *statev1.Server) *statev1.Server {
+		request := &adminv1.KeepServerRequest{Name: name, NetworkInterfaceId: former.GetNetworkInterfaceId(), Address: former.GetAddress()}
+		return l.keep(request).GetServer()
+	}
+	orders, cache := keep("orders", nil), keep("cache", nil)
+	l.Now = l.Now.Add(life)
+	servicetest.Must(t, 0, l.Expire(t.Context(), true))
+
+	again := keep("cache", cache)
+	if again.GetAddress() != cache.GetAddress() || again.GetNetworkInterfaceId() == cache.GetNetworkInterfaceId() {
+		t.Errorf("the expired server %v returned as %v", cache, again)
+	}
+	if other := keep("other", nil); other.GetAddress() != orders.GetAddress() {
+		t.Fatalf("a new server has the address %s, want the free %s", other.GetAddress(), orders.GetAddress())
+	}
+	if got := keep("orders", orders).GetAddress(); got != "10.7.1.6" {
+		t.Errorf("a server whose address is taken returned at %s, want 10.7.1.6", got)
+	}
+}
+
 // TestExpireOthers checks that a server that cannot be removed does not prevent the removal of other
 // servers.
 func TestExpireOthers(t *testing.T) {

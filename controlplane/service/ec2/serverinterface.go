@@ -13,9 +13,9 @@ import (
 // ServerInterface returns a new interface for a server on this host (`postern vpc exec --name`), and the
 // Txn that creates it. The subnet and groups have the same defaults as in ClientInterface. Unlike a
 // client's interface, a server's interface belongs to one program, so it blocks the deletion of its subnet
-// and groups as an instance's interface does.
+// and groups as an instance's interface does. The interface gets the preferred address if that is free in the subnet.
 func ServerInterface(
-	cfg service.Config, v *state.View, c service.Caller, vpc, subnet string, groups []string, name string,
+	cfg service.Config, v *state.View, c service.Caller, vpc, subnet string, groups []string, name string, preferred netip.Addr,
 ) (*ec2v1.NetworkInterface, *statev1.Txn, error) {
 	w, err := openVPC(cfg, v, c, vpc)
 	if err != nil {
@@ -34,7 +34,10 @@ func ServerInterface(
 	if err != nil {
 		return nil, nil, err
 	}
-	eni, err := w.newInterface(in, netip.Addr{}, members, nil)
+	if _, err := w.freeAddress(in, preferred, nil); err != nil {
+		preferred = netip.Addr{}
+	}
+	eni, err := w.newInterface(in, preferred, members, nil)
 	if err != nil {
 		return nil, nil, err
 	}

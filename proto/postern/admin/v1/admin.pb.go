@@ -4519,7 +4519,9 @@ type KeepServerRequest struct {
 	// The EC2 instance at which the program runs, if any. network_interface_id then holds the server's lease_id.
 	InstanceId string `protobuf:"bytes,140,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
 	// The hits of the server's outages since its previous call, with the keys of postern.outage.v1.Hits.
-	NewHits       map[string]int64 `protobuf:"bytes,141,rep,name=new_hits,json=newHits,proto3" json:"new_hits,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	NewHits map[string]int64 `protobuf:"bytes,141,rep,name=new_hits,json=newHits,proto3" json:"new_hits,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// The address from the latest response. A server whose lease has run out gets it back, unless it is taken.
+	Address       string `protobuf:"bytes,142,opt,name=address,proto3" json:"address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4608,6 +4610,13 @@ func (x *KeepServerRequest) GetNewHits() map[string]int64 {
 		return x.NewHits
 	}
 	return nil
+}
+
+func (x *KeepServerRequest) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
 }
 
 type KeepServerResponse struct {
@@ -9431,7 +9440,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x0eAddressMapping\x12\x10\n" +
 	"\x03vpc\x18\x01 \x01(\tR\x03vpc\x12\x12\n" +
 	"\x04cidr\x18\x02 \x01(\tR\x04cidr\x12%\n" +
-	"\x0eloopback_octet\x18\x03 \x01(\rR\rloopbackOctet\"\x8c\x03\n" +
+	"\x0eloopback_octet\x18\x03 \x01(\rR\rloopbackOctet\"\xa7\x03\n" +
 	"\x11KeepServerRequest\x12\x10\n" +
 	"\x03vpc\x18\x01 \x01(\tR\x03vpc\x12\x16\n" +
 	"\x06subnet\x18\x02 \x01(\tR\x06subnet\x12'\n" +
@@ -9441,7 +9450,8 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x05ports\x18\x06 \x03(\v2\x1c.postern.state.v1.ServerPortR\x05ports\x12 \n" +
 	"\vinstance_id\x18\x8c\x01 \x01(\tR\n" +
 	"instanceId\x12L\n" +
-	"\bnew_hits\x18\x8d\x01 \x03(\v20.postern.admin.v1.KeepServerRequest.NewHitsEntryR\anewHits\x1a:\n" +
+	"\bnew_hits\x18\x8d\x01 \x03(\v20.postern.admin.v1.KeepServerRequest.NewHitsEntryR\anewHits\x12\x19\n" +
+	"\aaddress\x18\x8e\x01 \x01(\tR\aaddress\x1a:\n" +
 	"\fNewHitsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\x89\x04\n" +
