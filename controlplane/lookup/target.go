@@ -56,7 +56,8 @@ func interfacesOfTargets(v *state.View, name string, wanted []string) ([]string,
 	ids := slices.Sorted(maps.Keys(vpcOf))
 	switch vpcs := slices.Compact(slices.Sorted(maps.Values(vpcOf))); len(vpcs) {
 	case 0:
-		return nil, apierr.NotFound("no load balancer has a simulated target with the id, the label or the address %q", name)
+		return nil, apierr.NotFound("no load balancer uses a simulated target with the id, the label or the address %q; "+
+			"a registered target is unused if its load balancer has no subnet in its zone, as `aws elbv2 describe-target-health` shows", name)
 	case 1:
 		return ids, nil
 	}
