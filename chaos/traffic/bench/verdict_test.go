@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -123,6 +124,41 @@ func TestBenchLimits(t *testing.T) {
 		test.change(report)
 		if got := limited.judge(report, false); got.Status().ExitCode() != test.want {
 			t.Errorf("%s: the verdict is %q, want exit code %v", name, got.Summary(), test.want)
+		}
+	}
+}
+
+func TestQueuedCallsAreNoFailureOfTheAPI(t *testing.T) {
+	limited := Config{MaxErrors: new(0.0), MaxP99: new(time.Second), Rate: new(10.0), For: time.Second, Connections: 1}
+	fail := func(status int) func(*Report) {
+		return func(r *Report) {
+			r.Results = append(r.Results, Result{Status: status, Class: requestclass.Failed, Requests: 1})
+			r.failed = 1
+			r.ErrorPercent = 10
+		}
+	}
+	slow := func(r *Report) {
+		r.Latency.P99 = 2000
+		r.last.Service.Add(2 * time.Second)
+	}
+	for name, test := range map[string]struct {
+		change func(*Report)
+		want   int
+	}{
+		"no response":       {fail(0), 2},
+		"a gateway timeout": {fail(http.StatusGatewayTimeout), 2},
+		"slow responses":    {slow, 2},
+		"another error":     {fail(http.StatusBadGateway), 1},
+	} {
+		for limit, want := range map[requestclass.FunctionLimit]int{
+			requestclass.LimitOfCores: test.want, requestclass.LimitOfCluster: test.want, requestclass.LimitReserved: 1, "": 1,
+		} {
+			report := healthyReport()
+			test.change(report)
+			report.usage.FunctionLimit = limit
+			if got := limited.judge(report, false); got.Status().ExitCode() != want {
+				t.Errorf("%s under the limit %q: the verdict is %q, want exit code %v", name, limit, got.Summary(), want)
+			}
 		}
 	}
 }
