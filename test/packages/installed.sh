@@ -18,8 +18,11 @@ dpkg -i /packages/earlier.deb
 echo 'dns-profile: aws' >>/etc/postern/server.yaml
 systemctl enable --now postern-server postern-edge postern-dns
 ready
-eval "$(journalctl -o cat -u postern-server | grep '^export AWS_')"
-export AWS_DEFAULT_REGION=us-west-2
+# The journal names the file of the root key, and does not contain the key.
+mv "$(journalctl -o cat -u postern-server | grep -o '/\S*/root-credentials')" /root/credentials
+secret=$(sed -n 's/^aws_secret_access_key *= *//p' /root/credentials)
+test "$(journalctl | grep -cF -- "${secret:?}")" = 0
+export AWS_SHARED_CREDENTIALS_FILE=/root/credentials AWS_DEFAULT_REGION=us-west-2
 before=$(systemctl show -P MainPID postern-server)
 
 : an upgrade restarts nothing, and keeps settings and data
