@@ -51,7 +51,7 @@ func (n *Node) watchUntilCommit(ctx context.Context, r *raft.Raft, t *transport,
 	earlierDamage := log.damage.Load()
 	timeout := commitTimeoutFactor * n.cfg.ElectionTimeout
 	// The barrier is repeated only after it has failed, so that the log does not grow while nothing is committed.
-	barrier := func() error { return r.Barrier(timeout).Error() }
+	barrier := func() error { return n.futures.result(r.Barrier(timeout)) }
 	result := n.futures.start(barrier)
 	for began := time.Now(); n.leadsTerm(term) && sched.Sleep(ctx, n.cfg.ElectionTimeout/10); {
 		select {

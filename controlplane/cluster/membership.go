@@ -109,7 +109,7 @@ func (n *Node) RemovePeer(ctx context.Context, name string) error {
 		return n.deferToNextLeader(ctx)
 	}
 	return n.commitMembershipChange(ctx, func(timeout time.Duration) error {
-		return r.RemoveServer(member.ID, 0, timeout).Error()
+		return n.futures.result(r.RemoveServer(member.ID, 0, timeout))
 	})
 }
 

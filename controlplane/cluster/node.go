@@ -124,6 +124,7 @@ func New(cfg Config) (*Node, error) {
 		store:      state.NewWithKeyring(cfg.Keyring),
 		identity:   id,
 		disk:       &diskHealth{dir: cfg.Dir, space: cfg.Room},
+		futures:    futureWaiter{down: make(chan struct{})},
 		proposals:  newProposalQueue(),
 		entrySem:   make(chan struct{}, 1),
 		reads:      newReadBatcher(),
@@ -288,9 +289,8 @@ func (n *Node) runUntilShutdown(
 	inner, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	var askers, others sync.WaitGroup
-	down := make(chan struct{})
 	askers.Go(func() { n.runReadIndexLoop(asking, r, t) })
-	askers.Go(func() { n.runProposeLoop(asking, r, down) })
+	askers.Go(func() { n.runProposeLoop(asking, r, n.futures.down) })
 	for _, f := range more {
 		others.Go(func() { f(inner) })
 	}
@@ -328,7 +328,7 @@ func (n *Node) runUntilShutdown(
 	close(log.stopping)
 	err := errors.Join(failed, ended.Error())
 	n.gate.waitForHandlers()
-	close(down)
+	close(n.futures.down)
 	cancel()
 	askers.Wait()
 	others.Wait()

@@ -214,7 +214,7 @@ func (n *Node) proposeNextBatch(r *raft.Raft, down <-chan struct{}) {
 	}
 	data := encodeEntry(batch)
 	future := r.ApplyLog(raft.Log{Data: data, Extensions: dataChecksum(data)}, 0)
-	err := translateRaftError(n.futures.await(down, future.Error))
+	err := translateRaftError(n.futures.await(down, func() error { return n.futures.result(future) }))
 	var results []state.Result
 	if err == nil {
 		var ok bool

@@ -255,7 +255,8 @@ func (n *Node) leaderReadIndex(ctx context.Context, r *raft.Raft, t *transport) 
 	// barrier once per term, which returns when all earlier entries are applied.
 	term := r.CurrentTerm()
 	if n.barrierTerm.Load() != term {
-		if err := n.futures.await(ctx.Done(), func() error { return r.Barrier(n.cfg.ElectionTimeout).Error() }); err != nil {
+		barrier := func() error { return n.futures.result(r.Barrier(n.cfg.ElectionTimeout)) }
+		if err := n.futures.await(ctx.Done(), barrier); err != nil {
 			n.entryFailed.Store(true)
 			return 0, fmt.Errorf("%w: barrier of term %d: %w", ErrNotLeader, term, err)
 		}

@@ -39,7 +39,7 @@ func (n *Node) isMember(ctx context.Context, req *clusterv1.IsMemberRequest) (bo
 	}
 	// The node is missing from the newest membership, but its removal may not be committed yet. Commit a
 	// barrier entry before answering, because that also commits all earlier entries.
-	return false, n.futures.await(ctx.Done(), func() error { return r.Barrier(n.cfg.ElectionTimeout).Error() })
+	return false, n.futures.await(ctx.Done(), func() error { return n.futures.result(r.Barrier(n.cfg.ElectionTimeout)) })
 }
 
 // forwardedKey is the gRPC metadata key that marks an IsMember request which must not be forwarded again.

@@ -146,7 +146,7 @@ func (n *Node) promote(ctx context.Context, id string) error {
 			// AddVoter would undo the node's removal.
 			return fmt.Errorf("node %s is %w", NameOf(id), ErrNoMember)
 		}
-		return n.raft.Load().AddVoter(raft.ServerID(id), raft.ServerAddress(address), 0, timeout).Error()
+		return n.futures.result(n.raft.Load().AddVoter(raft.ServerID(id), raft.ServerAddress(address), 0, timeout))
 	})
 	if err == nil {
 		n.cfg.Logger.Info("a node has caught up, and now votes", "peer", NameOf(id))
@@ -157,7 +157,7 @@ func (n *Node) promote(ctx context.Context, id string) error {
 // demote takes the vote from the member with a raft ID.
 func (n *Node) demote(ctx context.Context, id string) error {
 	return n.commitMembershipChange(ctx, func(timeout time.Duration) error {
-		return n.raft.Load().DemoteVoter(raft.ServerID(id), 0, timeout).Error()
+		return n.futures.result(n.raft.Load().DemoteVoter(raft.ServerID(id), 0, timeout))
 	})
 }
 
