@@ -24,6 +24,7 @@ import (
 
 // TestMain also lets this program act as a handler, which follows the instructions in each event.
 func TestMain(m *testing.M) {
+	allowHidingMeasurements()
 	if os.Getenv("_HANDLER") == "test" {
 		handle()
 	}

@@ -176,11 +176,19 @@ func lastLimit() requestclass.FunctionLimit {
 	return ""
 }
 
+// hidesMeasurements is atomic, because the last check of a closed host can run after its test has ended.
+var hidesMeasurements atomic.Bool
+
+// allowHidingMeasurements must be called before any host runs.
+func allowHidingMeasurements() {
+	measures := measuresCores
+	measuresCores = func() bool { return !hidesMeasurements.Load() && measures() }
+}
+
 // withoutMeasurements makes the system behave like macOS.
 func withoutMeasurements(t *testing.T) {
-	usual := measuresCores
-	t.Cleanup(func() { measuresCores = usual })
-	measuresCores = func() bool { return false }
+	hidesMeasurements.Store(true)
+	t.Cleanup(func() { hidesMeasurements.Store(false) })
 	lastWait.Store(nil)
 }
 
