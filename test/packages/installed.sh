@@ -19,10 +19,11 @@ echo 'dns-profile: aws' >>/etc/postern/server.yaml
 systemctl enable --now postern-server postern-edge postern-dns
 ready
 # The journal names the file of the root key, and does not contain the key.
-mv "$(journalctl -o cat -u postern-server | grep -o '/\S*/root-credentials')" /root/credentials
-secret=$(sed -n 's/^aws_secret_access_key *= *//p' /root/credentials)
+credentials=$(mktemp)
+mv "$(journalctl -o cat -u postern-server | grep -o '/\S*/root-credentials')" "$credentials"
+secret=$(sed -n 's/^aws_secret_access_key *= *//p' "$credentials")
 test "$(journalctl | grep -cF -- "${secret:?}")" = 0
-export AWS_SHARED_CREDENTIALS_FILE=/root/credentials AWS_DEFAULT_REGION=us-west-2
+export AWS_SHARED_CREDENTIALS_FILE="$credentials" AWS_DEFAULT_REGION=us-west-2
 before=$(systemctl show -P MainPID postern-server)
 
 : an upgrade restarts nothing, and keeps settings and data
