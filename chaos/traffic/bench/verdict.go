@@ -246,7 +246,12 @@ func (c *Config) requireSuccesses(result *evidence.Result, r *Report) {
 		succeeds.Miss("%s. Say with --max-errors how many failures are acceptable.", share)
 	}
 	for _, edge := range slices.Sorted(maps.Keys(r.Edges)) {
-		if limit < 100 && r.successes[edge] == 0 {
+		switch {
+		case limit == 100 || r.successes[edge] > 0:
+		case r.hasQueuedCalls() && r.count(isErrorButNoTimeout) < r.Edges[edge]:
+			// Some of these failures were timeouts.
+			succeeds.Miss("Every request that %s answered failed. %s", edge, queuedCalls)
+		default:
 			succeeds.Fail("Every request that %s answered failed.", edge)
 		}
 	}

@@ -137,6 +137,12 @@ func TestQueuedCallsAreNoFailureOfTheAPI(t *testing.T) {
 			r.ErrorPercent = 10
 		}
 	}
+	failEdge := func(status int) func(*Report) {
+		return func(r *Report) {
+			fail(status)(r)
+			r.Edges = map[string]int{"edge1": 9, "edge2": 1}
+		}
+	}
 	slow := func(r *Report) {
 		r.Latency.P99 = 2000
 		r.last.Service.Add(2 * time.Second)
@@ -149,6 +155,8 @@ func TestQueuedCallsAreNoFailureOfTheAPI(t *testing.T) {
 		"a gateway timeout": {fail(http.StatusGatewayTimeout), 2},
 		"slow responses":    {slow, 2},
 		"another error":     {fail(http.StatusBadGateway), 1},
+		"an edge times out": {failEdge(http.StatusGatewayTimeout), 2},
+		"an edge fails":     {failEdge(http.StatusBadGateway), 1},
 	} {
 		for limit, want := range map[requestclass.FunctionLimit]int{
 			requestclass.LimitOfCores: test.want, requestclass.LimitOfCluster: test.want, requestclass.LimitReserved: 1, "": 1,
