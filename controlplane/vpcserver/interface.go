@@ -2,6 +2,9 @@ package vpcserver
 
 import (
 	"net/netip"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/service"
@@ -21,8 +24,24 @@ func (s *Servers) newServer(
 	// A new server has no address yet, and the zero address prefers none.
 	former, _ := netip.ParseAddr(req.GetAddress())
 	eni, txn, err := ec2.ServerInterface(s.cfg, v, c, req.GetVpc(), req.GetSubnet(), req.GetSecurityGroups(), name, former)
-	server := &statev1.Server{VpcId: req.GetVpc(), NetworkInterfaceId: eni.GetNetworkInterfaceId(), Address: eni.GetPrivateIpAddress()}
-	return server, txn, err
+	if err != nil {
+		return nil, nil, err
+	}
+	inheritOutages(v, txn, req.GetNetworkInterfaceId(), eni.GetNetworkInterfaceId())
+	return &statev1.Server{VpcId: req.GetVpc(), NetworkInterfaceId: eni.GetNetworkInterfaceId(), Address: eni.GetPrivateIpAddress()}, txn, nil
+}
+
+// inheritOutages extends the outages of a server's former interface to its new one. Otherwise a pause would end a `target`
+// fault unnoticed. The former ID comes from the caller and may be another server's, so it stays in the outage.
+func inheritOutages(v *state.View, txn *statev1.Txn, former, current string) {
+	for r := range v.All(statev1.Type_TYPE_OUTAGE) {
+		if slices.Contains(r.GetOutage().GetOutage().GetInterfaces(), former) {
+			stored := proto.CloneOf(r.GetOutage())
+			stored.Outage.Interfaces = append(stored.Outage.Interfaces, current)
+			txn.Guards = append(txn.Guards, service.GuardUnchanged(r))
+			txn.Puts = append(txn.Puts, state.NewRecord(state.KeyOf(r.GetKey()), stored))
+		}
+	}
 }
 
 // atInstance returns a server that uses the primary interface of an instance. Its lease ID begins with the ID of that

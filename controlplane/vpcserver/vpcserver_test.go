@@ -10,8 +10,10 @@ import (
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/service/ec2"
 	"github.com/posternhq/postern/controlplane/service/route53"
+	"github.com/posternhq/postern/controlplane/state"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
+	outagev1 "github.com/posternhq/postern/proto/postern/outage/v1"
 	route53v1 "github.com/posternhq/postern/proto/postern/route53/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 	"github.com/posternhq/postern/test/servicetest"
@@ -220,6 +222,33 @@ func TestExpiredServerGetsItsAddressBack(t *testing.T) {
 	if got := keep("orders", orders).GetAddress(); got != "10.7.1.6" {
 		t.Errorf("a server whose address is taken returned at %s, want 10.7.1.6", got)
 	}
+}
+
+func TestExpiredServerKeepsItsOutage(t *testing.T) {
+	l := newLab(t)
+	keep := func(name, former string) string {
+		return l.keep(&adminv1.KeepServerRequest{Name: name, NetworkInterfaceId: former}).GetServer().GetNetworkInterfaceId()
+	}
+	orders, cache := keep("orders", ""), keep("cache", "")
+	key := state.Key{Type: statev1.Type_TYPE_OUTAGE, ID: "target/10.7.1.4"}
+	stored := &outagev1.StoredOutage{Outage: &outagev1.Outage{Interfaces: []string{orders}}}
+	_, err := service.Commit(l.Ctx(), l.Config, func(*state.View) (*statev1.Txn, error) {
+		return &statev1.Txn{Puts: []*statev1.Record{state.NewRecord(key, stored)}}, nil
+	})
+	servicetest.Must(t, 0, err)
+	wantAt := func(when string, want ...string) {
+		t.Helper()
+		if got := l.View().Get(key).GetOutage().GetOutage().GetInterfaces(); !slices.Equal(got, want) {
+			t.Errorf("%s, the outage affects %v, want %s", when, got, want)
+		}
+	}
+	l.Now = l.Now.Add(life)
+	servicetest.Must(t, 0, l.Expire(t.Context(), true))
+
+	keep("cache", cache)
+	wantAt("after another server has returned", orders)
+	returned := keep("orders", orders)
+	wantAt("after its server has returned", orders, returned)
 }
 
 // TestExpireOthers checks that a server that cannot be removed does not prevent the removal of other
