@@ -171,6 +171,27 @@ func TestQueuedCallsAreNoFailureOfTheAPI(t *testing.T) {
 	}
 }
 
+func TestEdgeWithoutSuccessesWithinTheErrorLimit(t *testing.T) {
+	for _, test := range []struct {
+		maxErrors    float64
+		status, want int
+	}{
+		{10, http.StatusBadGateway, 1},
+		{10, http.StatusGatewayTimeout, 2},
+		{100, http.StatusBadGateway, 0},
+	} {
+		report := healthyReport()
+		report.Edges = map[string]int{"edge1": 10, "edge2": 1}
+		report.Results = []Result{{Status: test.status, Class: requestclass.Failed, Requests: 1}}
+		report.ErrorPercent = 9
+		report.usage.FunctionLimit = requestclass.LimitOfCores
+		config := Config{MaxErrors: &test.maxErrors}
+		if got := config.judge(report, false); got.Status().ExitCode() != test.want {
+			t.Errorf("%+v: the verdict is %q", test, got.Summary())
+		}
+	}
+}
+
 func TestRefusalWithStatus200IsFailure(t *testing.T) {
 	results := map[traffic.Result]int{
 		{Decision: "rejected", Status: 200, Class: requestclass.Denied}: 1,
