@@ -93,7 +93,7 @@ func (l *Lab) recordUnservedEndpoints(ctx context.Context) error {
 		return err
 	}
 	for _, e := range endpoints.GetVpcEndpoints() {
-		if !strings.HasSuffix(e.GetServiceName(), ".execute-api") || len(e.GetSubnetIds()) == 0 {
+		if !strings.HasSuffix(e.GetServiceName(), ".execute-api") || len(e.GetNetworkInterfaceIds()) == 0 {
 			continue
 		}
 		subnets, err := ec2.DescribeSubnets(ctx, &ec2v1.DescribeSubnetsRequest{SubnetIds: e.GetSubnetIds()})
