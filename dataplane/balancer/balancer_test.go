@@ -371,5 +371,5 @@ func TestCrashingHandlerRunsOnce(t *testing.T) {
 	target := crashing.NewBackend(t)
 	l := newLab(t, loadbalancer.HTTP, serveTarget(t, "10.0.0.1", target.ServeHTTP))
 	l.awaitHealth("healthy")
-	target.Check(t, &http.Transport{DisableKeepAlives: true}, l.url)
+	target.CheckOnce(t, &http.Transport{DisableKeepAlives: true}, l.url)
 }

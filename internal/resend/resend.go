@@ -37,6 +37,8 @@ type Transport struct {
 	pooled *http.Transport
 	// Fresh opens a connection for each request, and so never repeats one.
 	Fresh *http.Transport
+	// AtMostOnce extends the rule for a POST to all methods.
+	AtMostOnce bool
 }
 
 // NewTransport takes over a transport, which must have no Proxy.
@@ -70,7 +72,9 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	// Without a key, net/http repeats an unsafe request only if it has written no byte of that request.
 	hasKey := r.Header["Idempotency-Key"] != nil || r.Header["X-Idempotency-Key"] != nil
-	if hasKey && !IsSafe(r.Method) {
+	mayHaveArrived := hasKey || IsSafe(r.Method)
+	mayArriveTwice := IsSafe(r.Method) && !t.AtMostOnce
+	if mayHaveArrived && !mayArriveTwice {
 		return nil, err
 	}
 	again, err := Rewind(r)

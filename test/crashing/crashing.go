@@ -46,7 +46,18 @@ func (b *Backend) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
 // Check sends requests of each kind through a client to a URL that leads to the backend.
 func (b *Backend) Check(t *testing.T, client http.RoundTripper, url string) {
 	t.Helper()
-	for method, maxRuns := range map[string]int32{"POST": 1, "PATCH": 1, "GET": 2, "PUT": 2, "DELETE": 2} {
+	b.check(t, client, url, map[string]int32{"POST": 1, "PATCH": 1, "GET": 2, "PUT": 2, "DELETE": 2})
+}
+
+// CheckOnce is like Check, for a proxy that must repeat no request.
+func (b *Backend) CheckOnce(t *testing.T, client http.RoundTripper, url string) {
+	t.Helper()
+	b.check(t, client, url, map[string]int32{"POST": 1, "PATCH": 1, "GET": 1, "HEAD": 1, "PUT": 1, "DELETE": 1})
+}
+
+func (b *Backend) check(t *testing.T, client http.RoundTripper, url string, maxRunsByMethod map[string]int32) {
+	t.Helper()
+	for method, maxRuns := range maxRunsByMethod {
 		for _, header := range []string{"X-Other", "Idempotency-Key", "X-Idempotency-Key"} {
 			for _, size := range []int{0, 40_000} {
 				b.openConnections(t, client, url)
