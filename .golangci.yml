@@ -23,6 +23,10 @@ linters:
       # The empty critical section is a wait.
       - path: controlplane/sealing\.go
         text: SA2001
+      # The receive is a wait for a write that the closed connection has ended.
+      - path: dataplane/integration/direct\.go
+        linters: [errcheck]
+        source: "^\\s*<-u\\.sent$"
       # The header is sent as it is written, in lower case.
       - path: dataplane/edge/failure\.go
         text: SA1008

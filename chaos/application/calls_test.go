@@ -150,17 +150,17 @@ func TestFastProfileIsADoubtOnlyIfAWSCouldExceedTheBound(t *testing.T) {
 func TestSavedClientWorksOnAnotherCluster(t *testing.T) {
 	cluster := func(suffix string) (labels, experiment.Client) {
 		return labels{
-				{Kind: "vpc", Id: "vpc-" + suffix, Label: "west/Vpc"},
-				{Kind: "subnet", Id: "subnet-" + suffix, Label: "Private A"},
-				{Kind: "api", Id: "api" + suffix, Label: "shop"},
-				{Kind: "load-balancer", Id: "web", Label: "web", DnsName: "web-" + suffix + ".elb.example"},
-			}, experiment.Client{
-				From:    "vpc-" + suffix,
-				Subnet:  "subnet-" + suffix,
-				URL:     "https://web-" + suffix + ".elb.example/",
-				Headers: []string{"x-apigw-api-id: api" + suffix},
-				Command: []string{"sh", "-c", "echo {{.ID}}"},
-			}
+			{Kind: "vpc", Id: "vpc-" + suffix, Label: "west/Vpc"},
+			{Kind: "subnet", Id: "subnet-" + suffix, Label: "Private A"},
+			{Kind: "api", Id: "api" + suffix, Label: "shop"},
+			{Kind: "load-balancer", Id: "web", Label: "web", DnsName: "web-" + suffix + ".elb.example"},
+		}, experiment.Client{
+			From:    "vpc-" + suffix,
+			Subnet:  "subnet-" + suffix,
+			URL:     "https://web-" + suffix + ".elb.example/",
+			Headers: []string{"x-apigw-api-id: api" + suffix},
+			Command: []string{"sh", "-c", "echo {{.ID}}"},
+		}
 	}
 	first, client := cluster("111")
 	second, want := cluster("222")

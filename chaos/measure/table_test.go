@@ -30,9 +30,9 @@ func TestErrorsInTheTable(t *testing.T) {
 	unseen := record(failing(5000, 6000))
 	unseen.Add(history.Line{Kind: history.Fault, Call: 5e6, Value: "process edge2 kill", Members: []string{"edge2"}})
 	for want, s := range map[string]*Set{
-		"0%|20%|0%|1.06s":             record(failing(5000, 6000)),
-		"0%|0 of 2||too few requests": record(silent(5200, 20_000)),
-		"0%|0%||too few requests":     recordAt(history.AtClient, false, silent(5200, 20_000)),
+		"0%|20%|0%|1.06s":                                          record(failing(5000, 6000)),
+		"0%|0 of 2||too few requests":                              record(silent(5200, 20_000)),
+		"0%|0%||too few requests":                                  recordAt(history.AtClient, false, silent(5200, 20_000)),
 		"0%|||unknown: the edges cannot see all errors and delays": unseen,
 	} {
 		const errors, recovery = 4, 9

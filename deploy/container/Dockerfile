@@ -10,7 +10,7 @@
 # One node, whose API is at https://localhost:4780. Its first log lines have the access key:
 #   docker run -v postern:/data -p 4780:4780 postern \
 #     server --id n1 --data /data --listen-api 0.0.0.0:4780 --api-names postern.internal
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

@@ -289,7 +289,6 @@ func TestFailedStart(t *testing.T) {
 	}
 }
 
-// A TypeScript handler either runs, or fails with a message that names the required Node.js version.
 func TestTypeScript(t *testing.T) {
 	optional.Tool(t, "node")
 	dir := t.TempDir()
@@ -301,7 +300,7 @@ func TestTypeScript(t *testing.T) {
 		t.Fatal(err)
 	}
 	url, _ := serve(t, func(cfg *Config) { cfg.Command, cfg.Dir, cfg.Handler = command, dir, "index.handler" })
-	if _, _, answer := invoke(t, url, `{"name":"anna"}`); answer != `"anna"` && !strings.Contains(answer, "TypeScript needs Node.js 22.18 or later") {
+	if _, _, answer := invoke(t, url, `{"name":"anna"}`); answer != `"anna"` {
 		t.Errorf("the function returned %v, want the name anna", answer)
 	}
 }

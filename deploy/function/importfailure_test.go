@@ -21,7 +21,7 @@ type loading struct {
 }
 
 func TestNodeImportFailures(t *testing.T) {
-	optional.Capability(t, "Node.js 20 or later", ".", "node", "-e", "process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)")
+	optional.Tool(t, "node")
 	checkLoadings(t, "nodejs22.x", "index.js", []loading{
 		{name: "missing package", code: `require("absent")`, want: ImportMissing},
 		{name: "missing file", code: `require("./absent")`, want: ImportMissing},

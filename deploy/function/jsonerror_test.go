@@ -1,6 +1,7 @@
 package function
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 )
@@ -9,6 +10,8 @@ func TestMistakes(t *testing.T) {
 	for _, c := range []struct{ payload, want, place string }{
 		{"{\n\"text\": \"it\\'s\"}", "Unrecognized character escape ''' (code 39)", "line: 2, column: 13"},
 		{"{\"text\": \"two\nlines\"}", "Illegal unquoted character ((CTRL-CHAR, code 10)): has to be escaped", "line: 1, column: 14"},
+		{`{"a": "\u12x4"}`, "Unexpected character ('x' (code 120)): expected a hex-digit", "line: 1, column: 12"},
+		{`"\é"`, "Unrecognized character escape 'é' (code 233)", "line: 1, column: 3"},
 		{`{text: 1}`, "Unexpected character ('t' (code 116)): was expecting double-quote to start field name", "line: 1, column: 2"},
 		{`{"a" 1}`, "Unexpected character ('1' (code 49)): was expecting a colon", "line: 1, column: 6"},
 		{`{"a":1 "b":2}`, `Unexpected character ('"' (code 34)): was expecting comma to separate Object entries`, "line: 1, column: 8"},
@@ -26,4 +29,15 @@ func TestMistakes(t *testing.T) {
 	if got := describeJSONError([]byte(` {"a": [1, 1e999, "\u00e9"]} `)); got != "" {
 		t.Errorf("good JSON: %s", got)
 	}
+}
+
+func FuzzDescribeJSONError(f *testing.F) {
+	for _, seed := range []string{"", `"\`, `"\u`, `"\u12\u`, `"\ud800\u1"`, "[tré]", "[é,nul", `{"a": [1, "b"]} x`} {
+		f.Add([]byte(seed))
+	}
+	f.Fuzz(func(t *testing.T, payload []byte) {
+		if got := describeJSONError(payload); (got == "") != json.Valid(payload) {
+			t.Errorf("%q: got %q", payload, got)
+		}
+	})
 }

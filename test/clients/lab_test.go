@@ -92,7 +92,7 @@ func prepare(ctx context.Context) (err error) {
 	}
 	// Copy the parts of the AWS SDK for JavaScript that the tests use.
 	installed := filepath.Join("..", "conformance", "clients", "node_modules")
-	for _, name := range []string{"@aws-crypto", "@aws-sdk/types", "@smithy", "tslib"} {
+	for _, name := range []string{"@aws-sdk/types", "@smithy", "tslib"} {
 		if err := os.CopyFS(filepath.Join(files, "node_modules", name), os.DirFS(filepath.Join(installed, name))); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}

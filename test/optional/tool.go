@@ -24,7 +24,7 @@ var probes = map[string]probe{
 	"curl":        {"curl 7.75 or later", []string{"--aws-sigv4", "aws:amz", "--version"}},
 	"java":        {"a working Java runtime", []string{"-version"}},
 	"moto_server": {"moto with its server (pip install 'moto[server]')", []string{"--help"}},
-	"node":        {"Node.js 18 or later", []string{"-e", "process.exit(parseInt(process.versions.node) < 18 ? 1 : 0)"}},
+	"node":        {"Node.js 26 or later", []string{"-e", "process.exit(parseInt(process.versions.node) < 26 ? 1 : 0)"}},
 	"podman":      {"a podman that can manage containers", []string{"info"}},
 	"python3":     {"Python 3.8 or later", []string{"-c", "import sys; sys.exit(sys.version_info < (3, 8))"}},
 }

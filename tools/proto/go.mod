@@ -1,6 +1,6 @@
 module github.com/posternhq/postern/tools/proto
 
-go 1.26.0
+go 1.27.0
 
 tool (
 	github.com/bufbuild/buf/cmd/buf

@@ -142,10 +142,13 @@ func isOtherNonASCII(r rune) bool {
 }
 
 // InJSON returns the lookalike that explains a JSON syntax error at a byte offset. That is either
-// the character at the offset, or an earlier typographic quote on the same line, which may have
-// been meant to close a string.
+// the character that contains this byte, or an earlier typographic quote on the same line, which
+// may have been meant to close a string.
 func InJSON(text []byte, offset int) (Char, bool) {
 	offset = min(max(offset, 0), len(text))
+	for offset > 0 && offset < len(text) && !utf8.RuneStart(text[offset]) {
+		offset--
+	}
 	r, _ := utf8.DecodeRune(text[offset:])
 	if class, _ := classify(r); class != none {
 		return Char{Rune: r, Offset: offset}, true

@@ -2,9 +2,10 @@ package lookalike
 
 import (
 	"bytes"
-	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
+	"io"
 )
 
 // StrayKind is syntax that people bring into JSON from other languages and from chats.
@@ -84,20 +85,14 @@ func FindStray(text []byte) (Stray, bool) {
 
 // firstInvalidByte returns the offset of the first byte that cannot continue a sequence of JSON values.
 func firstInvalidByte(text []byte) (offset int, found bool) {
-	if json.Valid(text) {
-		return 0, false
-	}
-	values := json.NewDecoder(bytes.NewReader(text))
-	var value json.RawMessage
+	values := jsontext.NewDecoder(bytes.NewBuffer(text), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
 	var err error
 	for err == nil {
-		offset = int(values.InputOffset())
-		err = values.Decode(&value)
+		_, err = values.ReadValue()
 	}
-	// Scan the last value again, because the offsets in a decoder's errors are not those of the text.
-	var syntax *json.SyntaxError
-	if !errors.As(err, &syntax) || !errors.As(json.Unmarshal(text[offset:], &value), &syntax) {
+	syntax, isSyntax := errors.AsType[*jsontext.SyntacticError](err)
+	if !isSyntax || errors.Is(err, io.ErrUnexpectedEOF) {
 		return 0, false
 	}
-	return offset + int(syntax.Offset) - 1, true
+	return int(syntax.ByteOffset), true
 }

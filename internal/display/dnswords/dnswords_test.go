@@ -10,11 +10,11 @@ import (
 
 func TestResult(t *testing.T) {
 	for want, result := range map[string]*dnsv1.Result{
-		"forwarded to another server":               nil,
-		"none: the query times out":                 {},
-		"referral to a, b":                          {Rcode: "NOERROR", Referral: []string{"a", "b"}},
-		"a; b":                                      {Rcode: "NOERROR", Records: []string{"a", "b"}},
-		"a; then NXDOMAIN":                          {Rcode: "NXDOMAIN", Records: []string{"a"}},
+		"forwarded to another server": nil,
+		"none: the query times out":   {},
+		"referral to a, b":            {Rcode: "NOERROR", Referral: []string{"a", "b"}},
+		"a; b":                        {Rcode: "NOERROR", Records: []string{"a", "b"}},
+		"a; then NXDOMAIN":            {Rcode: "NXDOMAIN", Records: []string{"a"}},
 		"no records of this type, negative TTL 5 s": {Rcode: "NOERROR", NegativeTtl: 5},
 		"NXDOMAIN, negative TTL 5 s":                {Rcode: "NXDOMAIN", NegativeTtl: 5},
 		"SERVFAIL":                                  {Rcode: "SERVFAIL"},

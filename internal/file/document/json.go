@@ -2,8 +2,9 @@ package document
 
 import (
 	"bytes"
-	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
+	"fmt"
 	"io"
 	"strconv"
 	"strings"
@@ -12,11 +13,11 @@ import (
 	"github.com/posternhq/postern/dataplane/policy/lookalike"
 )
 
-// jsonReader reads JSON token by token. encoding/json checks the syntax, and tells how
+// jsonReader reads JSON token by token. jsontext checks the syntax, and tells how
 // far it has read.
 type jsonReader struct {
 	text    []byte
-	decoder *json.Decoder
+	decoder *jsontext.Decoder
 	lax     bool
 	entries int
 	// line and column are the position of the byte at offset.
@@ -25,32 +26,26 @@ type jsonReader struct {
 }
 
 func parseJSON(text []byte, lax bool) (*Value, error) {
-	r := &jsonReader{text: text, decoder: json.NewDecoder(bytes.NewReader(text)), lax: lax, line: 1, column: 1}
-	r.decoder.UseNumber()
+	// The reader finds repeated keys itself, because it knows their positions.
+	decoder := jsontext.NewDecoder(bytes.NewReader(text), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+	r := &jsonReader{text: text, decoder: decoder, lax: lax, line: 1, column: 1}
 	v, err := r.value(0)
-	if err == nil {
-		r.skip()
-		if r.offset < len(text) {
-			err = r.here().Errorf("%q follows the end of the document", next(text[r.offset:]))
-		}
-	}
 	if err != nil {
-		return nil, explainJSON(err, text)
+		return nil, err
+	}
+	r.skip()
+	if r.offset < len(text) {
+		return nil, r.syntaxError(fmt.Sprintf("%q follows the end of the document", next(text[r.offset:])))
 	}
 	return v, nil
 }
 
-// explainJSON names the lookalike character that caused a syntax error, if there is one. It scans the
-// text again, because the offsets in the errors of json.Decoder.Token are not those of the text.
-func explainJSON(err error, text []byte) error {
-	e, ok := errors.AsType[*Error](err)
-	syntax, isSyntax := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(json.RawMessage)))
-	if ok && isSyntax {
-		if c, found := lookalike.InJSON(text, int(syntax.Offset)-1); found {
-			e.Message += c.Note(string(text))
-		}
+// syntaxError returns an error at the current position, which names the lookalike character that caused it, if there is one.
+func (r *jsonReader) syntaxError(message string) error {
+	if c, found := lookalike.InJSON(r.text, min(r.offset, len(r.text)-1)); found {
+		message += c.Note(string(r.text))
 	}
-	return err
+	return r.here().Errorf("%s", message)
 }
 
 func next(text []byte) string {
@@ -84,23 +79,22 @@ func (r *jsonReader) skip() {
 
 func (r *jsonReader) here() *Value { return &Value{Line: r.line, Column: r.column, values: 1} }
 
-func (r *jsonReader) token() (json.Token, *Value, error) {
+// token returns the next token and its position. The token is valid until the decoder is used again.
+func (r *jsonReader) token() (jsontext.Token, *Value, error) {
 	r.skip()
-	at := r.here()
-	token, err := r.decoder.Token()
+	token, err := r.decoder.ReadToken()
 	if err == nil {
-		return token, at, nil
-	}
-	var syntax *json.SyntaxError
-	if errors.As(err, &syntax) && syntax.Offset > 0 {
-		r.to(int(syntax.Offset) - 1)
-		return nil, nil, r.here().Errorf("%v", err)
+		return token, r.here(), nil
 	}
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		r.to(len(r.text))
-		return nil, nil, r.here().Errorf("the document ends before its last bracket")
+		return token, nil, r.syntaxError("the document ends before its last bracket")
 	}
-	return nil, nil, at.Errorf("%v", err)
+	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+		r.to(int(syntax.ByteOffset))
+		err = syntax.Err
+	}
+	return token, nil, r.syntaxError(err.Error())
 }
 
 func (r *jsonReader) value(depth int) (*Value, error) {
@@ -112,29 +106,28 @@ func (r *jsonReader) value(depth int) (*Value, error) {
 	if r.entries > maxEntries {
 		return nil, v.Errorf("%s", tooManyEntries)
 	}
-	switch t := token.(type) {
-	case nil:
+	switch kind := token.Kind(); kind {
+	case jsontext.KindNull:
 		v.Text = "null"
-	case bool:
-		v.Kind = Bool
-		v.Text = strconv.FormatBool(t)
-		v.scalar = t
-	case string:
-		v.Kind, v.Text = Text, t
-	case json.Number:
-		v.Kind, v.Text = Number, t.String()
-		if n, err := t.Int64(); err == nil {
+	case jsontext.KindTrue, jsontext.KindFalse:
+		v.Kind, v.Text = Bool, token.String()
+		v.scalar = token.Bool()
+	case jsontext.KindString:
+		v.Kind, v.Text = Text, token.String()
+	case jsontext.KindNumber:
+		v.Kind, v.Text = Number, token.String()
+		if n, err := strconv.ParseInt(v.Text, 10, 64); err == nil {
 			v.scalar = n
-		} else if f, err := t.Float64(); err == nil {
+		} else if f, err := strconv.ParseFloat(v.Text, 64); err == nil {
 			v.scalar = f
 		} else {
-			return nil, v.Errorf("the number %s is too large", t)
+			return nil, v.Errorf("the number %s is too large", v.Text)
 		}
-	case json.Delim:
+	case jsontext.KindBeginArray, jsontext.KindBeginObject:
 		if depth == maxDepth {
 			return nil, v.Errorf("more than %d levels", maxDepth)
 		}
-		if t == '[' {
+		if kind == jsontext.KindBeginArray {
 			return v, r.list(v, depth)
 		}
 		return v, r.fields(v, depth)
@@ -144,7 +137,7 @@ func (r *jsonReader) value(depth int) (*Value, error) {
 
 func (r *jsonReader) list(v *Value, depth int) error {
 	v.Kind = List
-	for r.decoder.More() {
+	for r.decoder.PeekKind() != jsontext.KindEndArray {
 		item, err := r.value(depth + 1)
 		if err != nil {
 			return err
@@ -160,12 +153,12 @@ func (r *jsonReader) list(v *Value, depth int) error {
 func (r *jsonReader) fields(v *Value, depth int) error {
 	v.Kind = Map
 	seen := map[string]bool{}
-	for r.decoder.More() {
+	for r.decoder.PeekKind() != jsontext.KindEndObject {
 		token, at, err := r.token()
 		if err != nil {
 			return err
 		}
-		key, _ := token.(string)
+		key := token.String()
 		at.Kind, at.Text = Text, key
 		if seen[key] && !r.lax {
 			return repeatedKeyError(at)

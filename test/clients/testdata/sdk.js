@@ -1,9 +1,9 @@
 // Prints what a URL answers to a signed request of the AWS SDK for JavaScript v3.
 'use strict';
 
-const { Sha256 } = require('@aws-crypto/sha256-js');
+const { Sha256 } = require('@smithy/core/checksum');
 const { NodeHttpHandler } = require('@smithy/node-http-handler');
-const { HttpRequest } = require('@smithy/protocol-http');
+const { HttpRequest } = require('@smithy/core/protocols');
 const { SignatureV4 } = require('@smithy/signature-v4');
 
 async function main() {

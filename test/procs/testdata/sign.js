@@ -7,7 +7,7 @@ const fs = require('node:fs');
 const https = require('node:https');
 const sdk = require('node:module').createRequire(`${process.argv[2]}/`);
 const { SignatureV4 } = sdk('@smithy/signature-v4');
-const { Sha256 } = sdk('@aws-crypto/sha256-js');
+const { Sha256 } = sdk('@smithy/core/checksum');
 
 const q = JSON.parse(fs.readFileSync(0, 'utf8'));
 const ca = fs.readFileSync(q.ca);
