@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/aws/smithy-go/encoding/cbor"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/posternhq/postern/controlplane/apierr"
@@ -20,8 +19,8 @@ import (
 func TestQueryCompatibleProtocols(t *testing.T) {
 	const target = "GraniteServiceVersion20100801"
 	at := &cloudwatchv1.Timestamp{Seconds: new(60.5)}
-	tagged := &cbor.Tag{ID: cborEpochTag, Value: cbor.Float64(60.5)}
-	datum := cbor.Map{"MetricName": cbor.String("m"), "Value": cbor.NegInt(2), "Timestamp": tagged}
+	// In CBOR, this is the tag of a time, and 60.5 as a double.
+	const tagged = "\xc1\xfb\x40\x4e\x40\x00\x00\x00\x00\x00"
 	for _, c := range []struct {
 		name string
 		// address makes a request name an operation.
@@ -49,8 +48,8 @@ func TestQueryCompatibleProtocols(t *testing.T) {
 				r.Header.Set("Smithy-Protocol", "rpc-v2-cbor")
 				r.URL.Path = "/service/" + target + "/operation/" + operation
 			},
-			put:       string(cbor.Encode(cbor.Map{"Namespace": cbor.String("a;"), "MetricData": cbor.List{datum}})),
-			wantTime:  "StateUpdatedTimestamp" + string(cbor.Encode(tagged)),
+			put:       "\xa2\x69Namespace\x62a;\x6aMetricData\x81\xa3\x6aMetricName\x61m\x65Value\x21\x69Timestamp" + tagged,
+			wantTime:  "StateUpdatedTimestamp" + tagged,
 			wantError: "__type\x72InvalidFormatFault",
 		},
 	} {
