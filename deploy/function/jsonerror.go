@@ -52,14 +52,16 @@ func findJSONError(payload []byte) (why string, at int) {
 			return "Unrecognized character escape " + describeCharacter(text[at:]), at
 		}
 		at = len(text) - len(bytes.TrimLeft(text[at+1:], "0123456789abcdefABCDEF"))
-		return fmt.Sprintf("Unexpected character (%s): expected a hex-digit for character escape sequence", describeCharacter(text[at:])), at
+		return fmt.Sprintf("Unexpected character (%s): expected a hex-digit for character escape sequence",
+			describeCharacter(text[at:])), at
 	case !strings.HasPrefix(why, "invalid character"):
 		return "Unexpected end-of-input", len(payload)
 	case strings.Contains(why, "in literal"):
 		notLetter := func(c rune) bool { return c|0x20 < 'a' || c|0x20 > 'z' }
 		at = len(bytes.TrimRightFunc(text[:at], func(c rune) bool { return !notLetter(c) }))
 		word := text[at : at+bytes.IndexFunc(text[at:], notLetter)]
-		return fmt.Sprintf("Unrecognized token '%s': was expecting (JSON String, Number, Array, Object or token 'null', 'true' or 'false')", word), at
+		return fmt.Sprintf("Unrecognized token '%s': was expecting (JSON String, Number, Array, Object or token 'null', 'true' or 'false')",
+			word), at
 	}
 	for _, e := range expectations {
 		if strings.HasSuffix(why, e.ours) {

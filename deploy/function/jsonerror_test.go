@@ -36,8 +36,11 @@ func FuzzDescribeJSONError(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, payload []byte) {
-		if got := describeJSONError(payload); (got == "") != json.Valid(payload) {
-			t.Errorf("%q: got %q", payload, got)
+		if json.Valid(payload) {
+			return
+		}
+		if why, at := findJSONError(payload); why == "" || at < 0 || at > len(payload) {
+			t.Errorf("%q: got %q at offset %d, want a cause and an offset within the payload", payload, why, at)
 		}
 	})
 }

@@ -98,6 +98,7 @@ func TestErrors(t *testing.T) {
 		"yaml, twice":             {"a: 1\nb: 2\na: 3\n", `3:1: `},
 		"json, a comma":           {"{\"a\": 1\n \"b\": 2}", `2:2: `},
 		"json, cut":               {"{\"a\": [1,", "1:10: the document ends before its last bracket"},
+		"json, an escape":         {`{"a": "é\q"}`, "1:9: invalid escape sequence"},
 		"json, more":              {"{} x", `1:4: "x" follows the end of the document`},
 		"tab":                     {"a:\n\tb: 1\n", "2:1: a tab: YAML is indented by spaces"},
 		"alias without anchor":    {"a: *x\n", "1:4: there is no anchor &x before this alias"},

@@ -87,8 +87,9 @@ var functionValues = map[string]string{
 	"!Base64 hello":                                        `"aGVsbG8="`,
 	"!Cidr [10.0.0.0/16, 2, 8]":                            `["10.0.0.0/24","10.0.1.0/24"]`,
 	"!Cidr ['2001:db8::/56', 2, 64]":                       `["2001:db8::/64","2001:db8:0:1::/64"]`,
-	"!Cidr [10.0.0.0/24, 3, 7]":                            "Template error: Fn::Cidr can't take 3 blocks with 7 host bits from 10.0.0.0/24",
-	"!FindInMap [Sizes, no, Memory]":                       `1`,
+	"!Cidr [10.0.0.0/24, 3, 7]": "Template error: Fn::Cidr can't take 3 blocks " +
+		"with 7 host bits from 10.0.0.0/24",
+	"!FindInMap [Sizes, no, Memory]":                                              `1`,
 	"{a: !FindInMap [Sizes, prod, Disk, {DefaultValue: !Ref AWS::NoValue}]}":      `{}`,
 	"{Domain: !If [IsTest, !Ref Gone, x], StageName: !If [IsProd, y, !Ref Gone]}": `{"Domain":"x","StageName":"y"}`,
 	"!Equals ['', !Ref AWS::NoValue]":                                             `true`,
