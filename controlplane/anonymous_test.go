@@ -11,7 +11,7 @@ import (
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 )
 
-// An unsigned request for a private object causes a warning, and fails under --strict, until the bucket's policy allows it.
+// An unsigned request for a private object causes a warning, and fails in strict mode, until the bucket's policy allows it.
 func TestUnsignedS3Requests(t *testing.T) {
 	t.Parallel()
 	c := startTrio(t, func(*Config) {})

@@ -66,7 +66,7 @@ func TestForwardRules(t *testing.T) {
 	}
 }
 
-// Under --strict, a rule reaches no inbound endpoint to which its outbound endpoint has no route.
+// In strict mode, a rule reaches no inbound endpoint to which its outbound endpoint has no route.
 func TestStrictForwardingNeedsRoute(t *testing.T) {
 	const far = "vpc-0b"
 	farVPC := vpc()

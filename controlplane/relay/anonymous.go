@@ -10,7 +10,7 @@ import (
 	"github.com/posternhq/postern/internal/clock"
 )
 
-// AnonymousDenial returns the reason why an unsigned request to S3 must be denied, or "". Under --strict, the bucket's
+// AnonymousDenial returns the reason why an unsigned request to S3 must be denied, or "". In strict mode, the bucket's
 // policy must allow such a request if it is addressed to one of AWS's host names. Otherwise the request only causes a
 // warning.
 func (r *Relay) AnonymousDenial(in *http.Request, account, region string) (string, error) {

@@ -42,7 +42,7 @@ func TestPermissionsOfFunctions(t *testing.T) {
 		// principal and condition belong to the function's permission.
 		principal, condition    string
 		credentials, rolePolicy string
-		// strict puts the function into the API's own account, and turns on --strict.
+		// strict puts the function into the API's own account, and turns on strict mode.
 		strict  bool
 		allowed bool
 	}{

@@ -12,7 +12,7 @@ import (
 
 // FindServer implements integration.Servers. It finds the backend server in a VPC that has the given host name
 // or address. An API can reach only servers in its own account and region. On AWS, a VPC link would select
-// the VPC. Without --strict, Postern needs no link, and prefers the VPC through which the API was called.
+// the VPC. In a lenient cluster, Postern needs no link, and prefers the VPC through which the API was called.
 func (q *request) FindServer(host string, port uint16) (integration.Server, bool, error) {
 	host = strings.ToLower(strings.TrimSuffix(host, "."))
 	all := q.snapshot.Servers(q.api.Account, q.api.Region, host)

@@ -20,7 +20,7 @@ type Input struct {
 	// Body is the whole body if the integration reads it (ReadsBody).
 	Body    []byte
 	Context Context
-	// Strict is true if the cluster runs with --strict.
+	// Strict is true if the cluster is strict.
 	Strict bool
 	// Damaged is set by the mapping if decoding a body as text changed it.
 	Damaged bool

@@ -168,7 +168,7 @@ func (c *caller) checkNetwork() {
 	}
 }
 
-// checkLeniency checks that failures become warnings without --strict, and that a fix removes its warning.
+// checkLeniency checks that failures become warnings in a lenient cluster, and that a fix removes its warning.
 func (c *caller) checkLeniency() {
 	c.expectUpload("", http.StatusForbidden)
 	c.postern("admin", "settings", "--no-strict")

@@ -1,4 +1,4 @@
-// Package examples deploys the applications in the directory examples to a cluster that runs with --strict,
+// Package examples deploys the applications in the directory examples to a cluster that is strict,
 // and calls them end to end. It contains only tests.
 package examples
 

@@ -91,8 +91,7 @@ func example(t *testing.T, path string) {
 	}
 }
 
-// TestTour starts `postern dev --strict`, as the README says, and runs
-// the tour's commands.
+// TestTour starts `postern dev`, and runs the commands that the manual marks with "tour".
 func TestTour(t *testing.T) {
 	for _, tool := range []string{"bash", "aws", "curl", "openssl", "python3"} {
 		optional.Tool(t, tool)

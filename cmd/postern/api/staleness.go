@@ -58,8 +58,7 @@ Exit codes:
   1  An old answer outlived --max or keeps returning, or --expect was not met.
   2  Evidence is missing, your command failed, or --accept does not name a doubt.
 
-Your command's output goes to standard error. Its AWS_ENDPOINT_URL points to the cluster, unless the variable is set
-already.
+Your command's output goes to standard error. Its AWS clients call the cluster, and never get your keys for AWS.
 
 The command measures one request of one caller, and no response stream that is already open. A rare old answer, or one
 that returns after the measurement, can go unnoticed; --for prolongs the measurement.`

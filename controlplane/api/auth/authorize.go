@@ -173,7 +173,7 @@ func accountIn(arn string) string {
 	return ""
 }
 
-// permit decides one action on one resource, and returns the refusal if there is one. Without --strict, some
+// permit decides one action on one resource, and returns the refusal if there is one. In a lenient cluster, some
 // requests that AWS would deny only cause a warning.
 func (g *Guard) permit(ctx context.Context, c *Caller, r *policy.Request, method protoreflect.MethodDescriptor) *apierr.Error {
 	call := serviceaccess.Call{View: c.view, Caller: c.Holder, Held: c.held, Origin: envelope.Origin(ctx)}

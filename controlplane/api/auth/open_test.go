@@ -34,7 +34,7 @@ func (w *world) application() {
 	})
 }
 
-// The policies of an application apply even without authentication. There, only --strict turns their warnings into denials.
+// The policies of an application apply even without authentication. There, only strict mode turns their warnings into denials.
 func TestPoliciesOfApplications(t *testing.T) {
 	type outcome struct{ isDenied, isRecorded bool }
 	var (

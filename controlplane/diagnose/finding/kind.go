@@ -63,7 +63,7 @@ var kinds = []Kind{
 		Severity: fault,
 		Meaning:  "The resource policy refuses every request, from any VPC and with any credentials.",
 		Fix: "Allow some callers, and check that no Deny applies to them. " +
-			"Several endpoints belong into one condition, as a list. Then deploy the API again.",
+			"Several endpoints belong in one condition, as a list. Then deploy the API again.",
 		inStage: []stageRule{closedPolicy},
 	},
 	{

@@ -43,7 +43,7 @@ func (s *Server) danglingParameters(ctx context.Context, t *template.Template, p
 	return messages, nil
 }
 
-// requireResources refuses, under --strict, parameters that name resources which do not exist.
+// requireResources refuses, in strict mode, parameters that name resources which do not exist.
 func (s *Server) requireResources(ctx context.Context, t *template.Template, parameters []*cfnv1.Parameter) error {
 	if !s.cfg.Cluster.StaleView().Settings().GetStrict() {
 		return nil

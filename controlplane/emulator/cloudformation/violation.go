@@ -24,7 +24,7 @@ func requestViolations(in asked) []string {
 	return all
 }
 
-// enforce refuses, under --strict, a request that breaks rules of AWS which Postern does not need. Otherwise it stores
+// enforce refuses, in strict mode, a request that breaks rules of AWS which Postern does not need. Otherwise it stores
 // the violations in the version, where package leniency finds them.
 func (s *Server) enforce(version *statev1.StackVersion, violations []string) error {
 	if len(violations) > 0 && s.cfg.Cluster.StaleView().Settings().GetStrict() {

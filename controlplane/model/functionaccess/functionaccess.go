@@ -1,8 +1,8 @@
 // Package functionaccess derives from a View which calls of an API may invoke a Lambda function. The result is a
 // policy, which dataplane/permission evaluates for each call.
 //
-// A function in another account always needs a permission. A function in the API's own account needs one only under
-// --strict, and only if it was deployed through the Lambda API: a function that `postern function serve` runs has no
+// A function in another account always needs a permission. A function in the API's own account needs one only in
+// strict mode, and only if it was deployed through the Lambda API: a function that `postern function serve` runs has no
 // policy. ARNs with an account that the cluster does not have need no permission either. Definitions often contain
 // such placeholders, and only a server that an operator has configured answers them.
 //

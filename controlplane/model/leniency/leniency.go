@@ -1,5 +1,5 @@
-// Package leniency finds the parts of a configuration that fail on AWS, but that Postern accepts unless it runs with
-// --strict. docs/reference/gaps.md lists the leniencies. The leader logs new findings, stack operations report them as events,
+// Package leniency finds the parts of a configuration that fail on AWS, but that a lenient cluster accepts.
+// docs/reference/gaps.md lists the leniencies. The leader logs new findings, stack operations report them as events,
 // and `postern warnings` and the console list them. Gaps finds what even strict mode does not check.
 //
 // The findings depend only on a View, except that imported certificates are checked against the clock and the

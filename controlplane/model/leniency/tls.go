@@ -17,8 +17,8 @@ const (
 	AccessMode Kind = "access-mode"
 )
 
-// securityPolicies finds the APIs whose TLS settings refuse clients on AWS that Postern accepts without --strict. Under
-// --strict there is nothing to report, because these settings are meant to refuse those clients.
+// securityPolicies finds the APIs whose TLS settings refuse clients on AWS that a lenient cluster accepts. In
+// strict mode there is nothing to report, because these settings are meant to refuse those clients.
 func securityPolicies(v *state.View, within scope) []Finding {
 	if v.Settings().GetStrict() {
 		return nil

@@ -32,7 +32,7 @@ func Restricted(v *state.View) []Interface {
 	return all
 }
 
-// Lenient turns a hop that stops a connection on AWS into the hop that this cluster has: without --strict, the
+// Lenient turns a hop that stops a connection on AWS into the hop that this cluster has: in a lenient cluster, the
 // connection passes.
 func Lenient(v *state.View, hop Hop) Hop {
 	hop.Passes = false

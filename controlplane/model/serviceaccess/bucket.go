@@ -175,7 +175,7 @@ func CheckBucketPolicy(text string) error {
 	return nil
 }
 
-// UnenforcedDenials explains why some Deny statements of a bucket's policy have no effect even under --strict. It
+// UnenforcedDenials explains why some Deny statements of a bucket's policy have no effect even in strict mode. It
 // returns "" if all of them are enforced.
 func UnenforcedDenials(text string) string {
 	if _, err := policy.Parse([]byte(text)); err != nil {

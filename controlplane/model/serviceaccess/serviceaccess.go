@@ -28,7 +28,7 @@ type Call struct {
 	Held   identity.Held
 	// Origin is nil unless the call comes from a VPC.
 	Origin *statev1.CallOrigin
-	// Lenient leaves out the rules that apply only under --strict: the endpoint's policy, and the Deny statements of
+	// Lenient leaves out the rules that apply only in strict mode: the endpoint's policy, and the Deny statements of
 	// a bucket that test the network or the headers of a request.
 	Lenient bool
 }

@@ -128,5 +128,3 @@ func TestCustomProfile(t *testing.T) {
 		t.Errorf("a built-in profile with content: %v", built)
 	}
 }
-
-// supervisorFunc is a supervisor without faults, which calls the function for each command.

@@ -10,7 +10,7 @@ import (
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
-// This file holds the checks that apply only under --strict. Without it, package leniency reports the same problems as
+// This file holds the checks that apply only in strict mode. Without it, package leniency reports the same problems as
 // warnings.
 
 // requireAccessMode refuses an enhanced security policy without an endpoint access mode.

@@ -109,7 +109,7 @@ func (e *egressGuard) requestDecision(host string, port int32) *adminv1.RouteFun
 	}
 	destination := net.JoinHostPort(host, strconv.Itoa(int(port)))
 	if err != nil {
-		// A function keeps its access to the internet during an outage, if it had that access before. Under --strict,
+		// A function keeps its access to the internet during an outage, if it had that access before. In strict mode,
 		// a request to a service must not evade the policy of an endpoint.
 		known := e.function.execution.Load()
 		stopped := known.GetStrict() && (known.GetIsolation() != "" || servicehost.IsAWS(host))

@@ -18,7 +18,7 @@ type aclCheck struct {
 	action string
 }
 
-// ACLs evaluates the network ACLs between two hosts as AWS does, regardless of --strict.
+// ACLs evaluates the network ACLs between two hosts as AWS does, also in a lenient cluster.
 func (n *Network) ACLs(from, to End, port int32) Hop {
 	return n.checkACLsBothWays(from, to, port, from.sourcePorts())
 }

@@ -9,7 +9,7 @@ import (
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 )
 
-// Egress evaluates the egress rules of the source's security groups as AWS does, regardless of --strict.
+// Egress evaluates the egress rules of the source's security groups as AWS does, also in a lenient cluster.
 func (n *Network) Egress(from, to End, port int32) Hop {
 	hop := Hop{Kind: KindEgress, Subject: strings.Join(from.Groups, ","), Passes: true}
 	if len(from.Groups) == 0 {

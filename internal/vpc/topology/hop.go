@@ -58,7 +58,7 @@ type Hop struct {
 	// Degradation is set if the hop is an outage that lets connections pass, but affects their requests.
 	Degradation *outagev1.Outage
 
-	// strictDetail is the Detail that an ignored hop would have under --strict.
+	// strictDetail is the Detail that an ignored hop would have in strict mode.
 	strictDetail string
 }
 
@@ -114,7 +114,7 @@ func Drops(loss float64, port uint16) bool {
 	return 1-draw <= loss
 }
 
-// Lenient turns a hop that stops connections on AWS into the hop that this cluster has: without --strict, the
+// Lenient turns a hop that stops connections on AWS into the hop that this cluster has: in a lenient cluster, the
 // connections pass.
 func (n *Network) Lenient(hop Hop) Hop {
 	if n.Strict || hop.Passes && !hop.Partial || hop.Kind == KindOutage {

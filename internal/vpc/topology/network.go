@@ -12,7 +12,7 @@ import (
 type Network struct {
 	VPC     func(id string) *edgev1.VpcNetwork
 	Gateway func(id string) *edgev1.TransitGateway
-	// Strict is set if the cluster runs with --strict.
+	// Strict is set if the cluster is strict.
 	Strict  bool
 	Outages outage.List
 }
@@ -61,7 +61,7 @@ func (n *Network) ToRealHost(from End, address netip.Addr, port int32) []Hop {
 }
 
 // Outbound returns the hops at which a connection to a host outside all VPCs leaves its source: the subnet's network ACL
-// and the egress rules. They apply only under --strict, whereas an outage of the source or its NAT gateway always does.
+// and the egress rules. They apply only in strict mode, whereas an outage of the source or its NAT gateway always does.
 func (n *Network) Outbound(from, to End, port int32) []Hop {
 	if total := n.OutagesOnWayOut(from, to.Address).Total(); total != nil {
 		return []Hop{stoppedBy(total)}

@@ -155,7 +155,7 @@ func createAPI(s *Step) {
 	}
 }
 
-// checkFirstImport fails the step under --strict if AWS would import the definition into an API that is not yet private.
+// checkFirstImport fails the step in strict mode if AWS would import the definition into an API that is not yet private.
 func (s *Step) checkFirstImport(definition string) {
 	types, _ := tree.Text(tree.Map(s.values["Parameters"])["endpointConfigurationTypes"])
 	switch violation := validity.OfFirstImport(s.id, definition, types); {

@@ -68,7 +68,7 @@ func updateFunction(s *Step) {
 	s.awaitFunction(s.change("UpdateFunctionConfiguration"))
 }
 
-// checkInlineCode fails the step under --strict if the function's runtime cannot have inline code. Lambda cannot
+// checkInlineCode fails the step in strict mode if the function's runtime cannot have inline code. Lambda cannot
 // apply this rule, because it receives an ordinary archive.
 func (s *Step) checkInlineCode() {
 	if s.err != nil || tree.Map(s.values["Code"])["ZipFile"] == nil {

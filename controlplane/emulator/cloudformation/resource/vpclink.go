@@ -7,7 +7,7 @@ import (
 )
 
 // createLink creates a VPC link of version 1. The resource fails if the link cannot find its network load balancer,
-// which happens only under --strict. Any other kind of target is tolerated, because it can be the placeholder for a
+// which happens only in strict mode. Any other kind of target is tolerated, because it can be the placeholder for a
 // skipped resource.
 func createLink(s *Step) {
 	s.make("CreateVpcLink", nil)

@@ -7639,7 +7639,7 @@ func (x *ListWarningsRequest) GetWithGaps() bool {
 type ListWarningsResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Warnings []*Warning             `protobuf:"bytes,1,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	// Whether the cluster runs with --strict, so that these things fail here too.
+	// Whether the cluster is strict, so that these things fail here too.
 	Strict bool `protobuf:"varint,2,opt,name=strict,proto3" json:"strict,omitempty"`
 	// The parts of the configuration that Postern does not check or simulate, even in strict mode.
 	Gaps          []*Warning `protobuf:"bytes,3,rep,name=gaps,proto3" json:"gaps,omitempty"`
