@@ -27,6 +27,10 @@ type hclReader struct {
 	// api is the address of the policy's API, and documents lists the documents that were evaluated.
 	api       string
 	documents []string
+	// branches holds the text of the expressions of which the evaluation has seen only one side.
+	branches string
+	// defaults lists the variables that have got their defaults, as NAME=VALUE.
+	defaults []string
 	// size is the length of all values so far.
 	size int
 	err  error
@@ -123,14 +127,22 @@ func (r *hclReader) evaluate(e hclsyntax.Expression) cty.Value {
 func (r *hclReader) prepare(node hclsyntax.Node, scope *hcl.EvalContext, references map[hcl.Range]bool) []hcl.Expression {
 	switch e := node.(type) {
 	case *hclsyntax.ConditionalExpr:
+		r.branches += r.source(e)
 		return []hcl.Expression{e.Condition}
 	case *hclsyntax.BinaryOpExpr:
 		return []hcl.Expression{e}
 	case *hclsyntax.ForExpr:
 		return []hcl.Expression{e.CollExpr}
 	case *hclsyntax.SplatExpr:
+		// An attribute of all instances of a resource becomes one reference, such as aws_vpc_endpoint.api[*].id.
+		if source, ok := e.Source.(*hclsyntax.ScopeTraversalExpr); ok && strings.HasPrefix(source.Traversal.RootName(), "aws_") {
+			source.SrcRange = e.Range()
+			e.Each = e.Item
+			return nil
+		}
 		return []hcl.Expression{e.Source}
 	case *hclsyntax.IndexExpr:
+		r.branches += r.source(e)
 		return []hcl.Expression{e}
 	case *hclsyntax.FunctionCallExpr:
 		if f, isKnown := arranging[e.Name]; isKnown {
@@ -182,7 +194,7 @@ func (r *hclReader) reference(name string, at hcl.Range) cty.Value {
 
 func (r *hclReader) resolve(name string) cty.Value {
 	// The user's value may be a list, a Boolean or a map in JSON.
-	if text, isGiven := r.outside.Values.lookUp(name); isGiven {
+	if text, isGiven := r.outside.Values.LookUp(name); isGiven {
 		var decoded ctyjson.SimpleJSONValue
 		if decoded.UnmarshalJSON([]byte(text)) == nil && decoded.Type() != cty.Number {
 			return decoded.Value
@@ -193,13 +205,18 @@ func (r *hclReader) resolve(name string) cty.Value {
 	document, isJSON := strings.CutSuffix(strings.Replace(name, "[0].", ".", 1), ".json")
 	switch {
 	case strings.HasPrefix(name, "var.") && variable != nil && variable.Body.Attributes["default"] != nil:
-		return r.evaluate(variable.Body.Attributes["default"].Expr)
+		value := r.evaluate(variable.Body.Attributes["default"].Expr)
+		r.defaults = append(r.defaults, name+"="+jsonOf(value))
+		return value
 	case r.locals[name] != nil:
 		return r.evaluate(r.locals[name])
 	case isJSON && strings.HasPrefix(name, documentPrefix) && r.blocks[document] != nil:
 		return cty.StringVal(r.documentAt(document))
 	case name == r.api+".execution_arn":
 		return cty.StringVal(ownARN)
+	case name == r.api+".arn":
+		// This is the ARN for managing the API, which no request to the API has.
+		return cty.StringVal("arn:aws:apigateway:*::/restapis/*")
 	case name == "path.module":
 		return cty.StringVal(".")
 	}

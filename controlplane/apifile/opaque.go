@@ -1,6 +1,7 @@
 package apifile
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
@@ -22,11 +23,16 @@ type opaque struct {
 // withOpaqueConstants keeps only the placeholders that a condition must look inside, such as a range of addresses.
 func withOpaqueConstants(p Policy) Policy {
 	var document object
-	if len(PlaceholdersIn(p.JSON)) == 0 || json.Unmarshal(p.JSON, &document) != nil {
+	// An API's policy sees only the requests of its own partition, region and account.
+	p.JSON = bytes.ReplaceAll(p.JSON, []byte("arn:aws:execute-api:${AWS::Region}:${AWS::AccountId}:"), []byte("arn:*:execute-api:*:*:"))
+	p.source = p.JSON
+	if json.Unmarshal(p.JSON, &document) != nil {
 		return p
 	}
 	o := opaque{constants: map[string]string{}}
 	for _, statement := range tree.List(document["Statement"]) {
+		resources := tree.String(tree.Only(tree.Map(statement), "Resource", "NotResource"))
+		p.HasOpaqueResource = p.HasOpaqueResource || slices.ContainsFunc(PlaceholdersIn([]byte(resources)), hasUnknownForm)
 		o.fillStatement(tree.Map(statement))
 	}
 	if len(o.constants) == 0 {
@@ -38,9 +44,14 @@ func withOpaqueConstants(p Policy) Policy {
 	}
 	slices.Sort(pairs)
 	p.JSON = []byte(tree.String(document))
-	p.source, p.HasOpaque = p.JSON, true
+	p.source = p.JSON
 	p.Notes = append(p.Notes, "each value from outside the file equals only itself, unless --var gives it: "+strings.Join(pairs, ", "))
 	return p
+}
+
+// hasUnknownForm is false for the ARN of an API in Terraform, whose constant has the same form as the real value.
+func hasUnknownForm(placeholder string) bool {
+	return !strings.HasSuffix(placeholder, ".execution_arn")
 }
 
 func (o opaque) fillStatement(s object) {
@@ -124,6 +135,8 @@ func (o opaque) fillText(text, leading string) string {
 		case len(PlaceholdersIn([]byte(name))) == 0:
 			filled.WriteString(name)
 			continue
+		case name == "${AWS::AccountId}", strings.HasSuffix(name, ".account_id}"):
+			form = opaqueAccount
 		case at[0] == 0:
 			form = leading
 		case isARN && colons == 1:

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/posternhq/postern/internal/display/wording"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
@@ -67,6 +68,14 @@ func (o Outside) include(path string) (string, error) {
 	}
 	text, err := o.Include(path)
 	return string(text), err
+}
+
+// noteOnDefaults names the values that an evaluation has assumed, which have the form NAME=VALUE.
+func noteOnDefaults(defaults []string) []string {
+	if len(defaults) == 0 {
+		return nil
+	}
+	return []string{"these values have their defaults, unless --var gives them: " + strings.Join(slices.Sorted(slices.Values(defaults)), ", ")}
 }
 
 // computed returns a policy that was evaluated. Of the rest of its file, the endpoint type is compared, and every other

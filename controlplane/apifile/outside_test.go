@@ -59,7 +59,7 @@ func TestValuesFromOutsideAFile(t *testing.T) {
 		{file: terraformFile, values: `[for e in local.endpoints : e if e != ""]`, asksFor: "var.endpoint"},
 		{file: terraformFile, values: `[for e in local.endpoints : upper(e)]`, given: "var.endpoint=a", want: `["A"]`},
 		{file: templateFile, values: "!Ref Endpoint", want: `"aws:SourceVpce":"vpce-`},
-		{file: templateFile, values: "!Ref Endpoint", want: `:*/prod/*"`},
+		{file: templateFile, values: "!Ref Endpoint", want: `"arn:*:execute-api:*:*:*/prod/*"`},
 		{file: templateFile, values: "!If [IsOpen, a, b]", asksFor: "Endpoint"},
 		{file: templateFile, values: "!If [IsOpen, a, b]", given: "Endpoint=none", want: `"aws:SourceVpce":"a"`},
 	} {

@@ -36,12 +36,15 @@ func findInTemplate(text []byte, outside Outside) (Policy, error) {
 	if err != nil {
 		return Policy{}, err
 	}
-	scope := template.NewOpenScope(part, outside.Values.lookUp)
+	scope := template.NewOpenScope(part, outside.Values.LookUp)
 	_, err = scope.Transform(func(directory, name string) (string, error) {
 		included, err := outside.include(directory + "/" + name)
 		rest["the included file "+name] = included
 		return included, err
 	})
+	if err == nil && scope.Template.Resources[id] == nil {
+		return Policy{}, errors.New("the template has events of SAM, but lacks the line `Transform: AWS::Serverless-2016-10-31`")
+	}
 	var api any
 	if err == nil {
 		written := scope.Template.Resources[id].Properties
@@ -53,6 +56,9 @@ func findInTemplate(text []byte, outside Outside) (Policy, error) {
 	if open, ok := errors.AsType[*template.OpenError](err); ok {
 		return Policy{source: []byte(open.Argument)}, fmt.Errorf("%s: %w", id, err)
 	} else if err != nil {
+		if found := (Policy{source: []byte(err.Error())}); len(found.Placeholders()) > 0 {
+			return found, fmt.Errorf("%s: %w", id, err)
+		}
 		return Policy{}, fmt.Errorf("%s: %w; %s", id, err, fromTemplate)
 	}
 	endpointType, _ := tree.Joined(tree.Map(api)["Types"]).(string)
@@ -65,11 +71,31 @@ func findInTemplate(text []byte, outside Outside) (Policy, error) {
 	case own == "" && isDefinedElsewhere:
 		return Policy{}, fmt.Errorf("%s takes its definition, and perhaps its policy, from another file: pass that file", id)
 	}
+	// The default of a parameter from Systems Manager says where its value comes from.
+	for name, parameter := range t.Parameters {
+		if parameter["Default"] != nil && strings.Contains(own, "${"+name+"}") {
+			rest["Parameters."+name] = tree.String(tree.Only(parameter, "Type", "Default"))
+		}
+	}
 	found, err := computed(own, "CloudFormation", endpointType, rest)
+	found.Notes = noteOnDefaults(defaultsIn(partFor(t, id), t, scope, outside.Values))
 	if isDefinedElsewhere {
 		found.Notes = append(found.Notes, "the file with the API's definition was not examined")
 	}
 	return found, err
+}
+
+// defaultsIn returns the parameters that a part of a template mentions and that have their defaults, as NAME=VALUE.
+func defaultsIn(part object, t *template.Template, scope *template.Scope, values *Values) (defaults []string) {
+	text := tree.String(tree.Only(part, "Resources", "Globals", "Conditions"))
+	for name, parameter := range t.Parameters {
+		_, isGiven := values.LookUp(name)
+		isMentioned := strings.Contains(text, `{"Ref":"`+name+`"}`) || strings.Contains(text, "${"+name+"}")
+		if isMentioned && !isGiven && len(PlaceholdersIn([]byte(tree.String(scope.Parameters[name])))) == 0 {
+			defaults = append(defaults, name+"="+tree.String(parameter["Default"]))
+		}
+	}
+	return defaults
 }
 
 // apisWithPolicies returns the logical IDs of the APIs that have a policy or, if none has, those of all APIs.
@@ -160,6 +186,9 @@ func restOfTemplate(t *template.Template, id string) map[string]string {
 			rest[other+".Events"] = r.Condition + tree.String(apiEvents(r))
 		}
 	}
+	for id, r := range authorizerFunctions(t) {
+		rest[id+".Properties"] = tree.String(tree.Only(r.Properties, "Handler", "Layers", "Role", "Environment"))
+	}
 	// Other values of the parameters can select other branches.
 	for section, function := range map[string]string{"Conditions": `"Fn::If"`, "Mappings": `"Fn::FindInMap"`} {
 		if isUsed(rest, function) || section == "Conditions" && hasConditionalPart(t, rest) {
@@ -174,6 +203,20 @@ func restOfTemplate(t *template.Template, id string) map[string]string {
 		}
 	}
 	return rest
+}
+
+// authorizerFunctions returns the functions that a template's authorizers name, by their logical IDs.
+func authorizerFunctions(t *template.Template) map[string]*template.Resource {
+	authorizers := tree.String(tree.Map(tree.Map(t.Body["Globals"])["Api"])["Auth"])
+	for _, r := range t.Resources {
+		authorizers += tree.String(tree.Only(r.Properties, "AuthorizerUri", "Auth"))
+	}
+	functions := maps.Clone(t.Resources)
+	maps.DeleteFunc(functions, func(id string, r *template.Resource) bool {
+		isNamed := strings.Contains(authorizers, `"`+id+`"`) || strings.Contains(authorizers, id+".Arn")
+		return !isNamed || !strings.HasSuffix(r.Type, "::Function")
+	})
+	return functions
 }
 
 func isUsed(rest map[string]string, text string) bool {

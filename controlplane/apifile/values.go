@@ -58,8 +58,8 @@ func (v *Values) Fill(text []byte, maxBytes int) ([]byte, error) {
 	return []byte(strings.NewReplacer(pairs...).Replace(string(text))), nil
 }
 
-// lookUp returns the value of a placeholder, by its name. v may be nil.
-func (v *Values) lookUp(name string) (value string, exists bool) {
+// LookUp returns the value of a placeholder, by its name. v may be nil.
+func (v *Values) LookUp(name string) (value string, exists bool) {
 	if v == nil {
 		return "", false
 	}

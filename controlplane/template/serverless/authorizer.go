@@ -294,6 +294,8 @@ func (r *resource) sourceNetworks(given object, which string) object {
 		switch id, ok := v.(string); {
 		case !ok:
 			r.fail("SourceVpc%s must be a list of strings. Use IntrinsicVpc%s instead for values that use Intrinsic Functions", which, which)
+		case strings.HasPrefix(id, "${"):
+			r.fail("SourceVpc%s needs the value of %s, whose prefix selects the condition key", which, id)
 		case strings.HasPrefix(id, "vpce-"):
 			appendTo(condition, "aws:SourceVpce", id)
 		case strings.HasPrefix(id, "vpc-"):
