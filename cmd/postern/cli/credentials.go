@@ -96,7 +96,7 @@ func (configuredEndpoint) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag
 	_, general := os.LookupEnv("AWS_ENDPOINT_URL")
 	url := os.Getenv("AWS_ENDPOINT_URL_API_GATEWAY")
 	switch {
-	case flag.Name != "api" || own:
+	case flag.Name != "api" || own || flag.Tag.Get("env") == "-":
 		return nil, nil
 	case url != "":
 		return url, nil
@@ -218,13 +218,14 @@ func (f *Client) profileKeys(p *config.SharedConfig, region string) (aws.Credent
 	return nil, nil
 }
 
-// assumeRole returns credentials for the role in a profile. It requests them from the cluster's own STS.
+// assumeRole returns credentials for the role in a profile. It requests them from the cluster's own STS. A cluster
+// without authentication rarely has a role that is meant for AWS, and then gets a made-up key.
 func (f *Client) assumeRole(p *config.SharedConfig, source aws.CredentialsProvider, region string) (aws.CredentialsProvider, error) {
 	cluster, err := f.awsConfig(region, source)
 	if err != nil {
 		return nil, err
 	}
-	return stscreds.NewAssumeRoleProvider(sts.NewFromConfig(cluster), p.RoleARN, func(o *stscreds.AssumeRoleOptions) {
+	role := stscreds.NewAssumeRoleProvider(sts.NewFromConfig(cluster), p.RoleARN, func(o *stscreds.AssumeRoleOptions) {
 		o.RoleSessionName = p.RoleSessionName
 		if p.RoleDurationSeconds != nil {
 			o.Duration = *p.RoleDurationSeconds
@@ -235,12 +236,22 @@ func (f *Client) assumeRole(p *config.SharedConfig, source aws.CredentialsProvid
 		if p.MFASerial != "" {
 			o.SerialNumber = &p.MFASerial
 			o.TokenProvider = func() (string, error) {
+				if !f.needsKey(context.Background()) {
+					return "", errUnusedSource
+				}
 				Fprintf(os.Stderr, "MFA code for %s: ", p.MFASerial)
 				var code string
 				_, err := fmt.Scanln(&code)
 				return code, err
 			}
 		}
+	})
+	return aws.CredentialsProviderFunc(func(ctx context.Context) (aws.Credentials, error) {
+		key, err := role.Retrieve(ctx)
+		if err != nil && !f.needsKey(ctx) {
+			return madeUpKey, nil
+		}
+		return key, err
 	}), nil
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"slices"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"google.golang.org/grpc/codes"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/posternhq/postern/controlplane/envelope"
 	"github.com/posternhq/postern/internal/aws/clientenv"
-	iamv1 "github.com/posternhq/postern/proto/postern/iam/v1"
 	stsv1 "github.com/posternhq/postern/proto/postern/sts/v1"
 )
 
@@ -52,25 +50,7 @@ func (f *Client) knows(ctx context.Context, key aws.Credentials) (bool, error) {
 		return false, err
 	}
 	stranger, err := f.ownerOf(ctx, madeUpKey)
-	if err != nil || owner != stranger {
-		return err == nil, err
-	}
-	return f.ownerLists(ctx, key)
-}
-
-// ownerLists reports whether an access key is among its owner's keys. That tells a root key of the default account from a made-up key.
-func (f *Client) ownerLists(ctx context.Context, key aws.Credentials) (bool, error) {
-	conn, err := f.dialAs(signatures{keys: staticKeys(key)})
-	if err != nil {
-		return false, err
-	}
-	defer conn.Close()
-	listed, err := iamv1.NewIAMClient(conn).ListAccessKeys(ctx, &iamv1.ListAccessKeysRequest{})
-	if code := status.Code(err); code == codes.Unavailable || code == codes.DeadlineExceeded {
-		return false, fmt.Errorf("ask whether the cluster knows your access key: %w", err)
-	}
-	isKey := func(k *iamv1.AccessKeyMetadata) bool { return k.GetAccessKeyId() == key.AccessKeyID }
-	return slices.ContainsFunc(listed.GetAccessKeyMetadata(), isKey), nil
+	return err == nil && owner != stranger, err
 }
 
 // ownerOf returns the ARN of the identity for which the cluster takes an access key, or "" if the cluster refuses the key.

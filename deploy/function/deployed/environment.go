@@ -75,6 +75,10 @@ func (r *Runner) functionVariables(cfg *lambdav1.FunctionConfiguration, task, la
 		env = append(env, "AWS_LAMBDA_LOG_FORMAT=JSON", "AWS_LAMBDA_LOG_LEVEL="+cmp.Or(logging.GetApplicationLogLevel(), "INFO"))
 	}
 	for name, value := range cfg.GetEnvironment().GetVariables() {
+		// AWS tells functions to trust this file of the runtime. It must not replace the cluster's CA.
+		if slices.Contains(trustVariables, name) && strings.HasPrefix(value, "/var/runtime/") {
+			continue
+		}
 		if slices.Contains(searchVariables, name) {
 			value = relocateSearchPath(value, task, layers)
 		}

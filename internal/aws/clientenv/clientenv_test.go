@@ -89,12 +89,12 @@ func TestProfilesKeepOnlyWhatTheClusterKnows(t *testing.T) {
 	// Each value is the program's profile, the key in its variables, the key and the source in that profile, and the region.
 	for selected, want := range map[string]string{
 		"":           "default|test|test||us-west-2",
-		"lab":        "lab|AKIALABtoken|AKIALAB||eu-west-1",
+		"lab":        "lab||AKIALAB||eu-west-1",
 		"lab-admin":  "lab-admin|||lab|us-west-2",
 		"chained":    "chained|||lab-admin|us-west-2",
 		"own source": "own source||AKIALAB|own source|us-west-2",
-		"spoke":      "spoke|444455556666|444455556666||us-west-2",
-		"process":    "process|AKIALABPROCESS|AKIALABPROCESS||us-west-2",
+		"spoke":      "spoke||444455556666||us-west-2",
+		"process":    "process||AKIALABPROCESS||us-west-2",
 		"sso":        "default|test|test||eu-north-1",
 		"prod":       "default|test|test||us-west-2",
 		"empty":      "default|test|test||us-west-2",

@@ -73,11 +73,12 @@ func keyOf(settings map[string]string) aws.Credentials {
 	}
 }
 
-// programKey returns the key for a program's variables, where every SDK looks first. selected is the copy of the selected
-// profile, or nil. The result is empty only if that profile assumes a role of the cluster, whose session the SDK must renew.
+// programKey returns the key for a program's variables, where SDKs look before their files. selected is the copy of the selected
+// profile, or nil. The result is empty if that profile assumes a role of the cluster, whose session the SDK must renew, or if
+// AWS_PROFILE still names it, because the SDK for JavaScript warns about both variables together.
 func (c Cluster) programKey(env Variables, selected map[string]string) (aws.Credentials, error) {
 	if env["AWS_ACCESS_KEY_ID"] == "" && selected != nil {
-		if selected["role_arn"] != "" {
+		if selected["role_arn"] != "" || env["AWS_PROFILE"] != "" {
 			return aws.Credentials{}, nil
 		}
 		return keyOf(selected), nil

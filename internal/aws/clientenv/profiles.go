@@ -44,6 +44,11 @@ func (e Variables) ReadProfiles() Profiles {
 	return found
 }
 
+// SelectedRegion returns the region of the variables or else of the selected profile, or "".
+func (e Variables) SelectedRegion() string {
+	return cmp.Or(e.Region(), e.ReadProfiles()[e.Profile()]["region"])
+}
+
 var settingLine = pattern.Lazy(`^(\w+)\s*[=:]\s*(.*?)(\s+[#;].*)?$`)
 
 // ParseSetting returns the setting on a line, with its name in lower case. The name is empty for any other line.

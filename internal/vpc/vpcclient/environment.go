@@ -12,7 +12,7 @@ import (
 var (
 	// replacingVariables lists the environment variables that name a CA file which replaces the
 	// certificates that a program trusts.
-	replacingVariables = []string{"SSL_CERT_FILE", "CURL_CA_BUNDLE", "AWS_CA_BUNDLE", "REQUESTS_CA_BUNDLE", "GIT_SSL_CAINFO"}
+	replacingVariables = []string{"SSL_CERT_FILE", "CURL_CA_BUNDLE", "AWS_CA_BUNDLE", "REQUESTS_CA_BUNDLE", "GIT_SSL_CAINFO", "PIP_CERT"}
 	// addingVariables lists the environment variables that name a CA file which is trusted in addition to
 	// the defaults. Node and Bun read the first, and Deno the second.
 	addingVariables = []string{"NODE_EXTRA_CA_CERTS", "DENO_CERT"}
