@@ -93,7 +93,7 @@ func (c *Conn) Relayed(out net.Conn) net.Conn {
 	if c == nil {
 		return out
 	}
-	return c.flow.gate.Guard(out, c.markUsed, c.Close)
+	return c.flow.gate.Guard(out, func([]byte) { c.markUsed() }, c.Close)
 }
 
 func (c *Conn) markUsed() {

@@ -60,9 +60,9 @@ func (g *Gate) Wait(ctx context.Context) error {
 	}
 }
 
-// Guard returns a connection that passes neither bytes nor their end while the gate is shut. onWrite is called before
-// each write, and onClose once. Both may be nil.
-func (g *Gate) Guard(conn net.Conn, onWrite, onClose func()) net.Conn {
+// Guard returns a connection that passes neither bytes nor their end while the gate is shut. onWrite gets the bytes of
+// each write first, and onClose is called once. Both may be nil.
+func (g *Gate) Guard(conn net.Conn, onWrite func([]byte), onClose func()) net.Conn {
 	ctx, cancel := context.WithCancel(context.Background())
 	if onClose != nil {
 		context.AfterFunc(ctx, onClose)
@@ -74,7 +74,7 @@ type guardedConn struct {
 	net.Conn
 	wait        func() error
 	stopWaiting func()
-	onWrite     func()
+	onWrite     func([]byte)
 }
 
 func (c *guardedConn) Read(p []byte) (int, error) {
@@ -87,7 +87,7 @@ func (c *guardedConn) Read(p []byte) (int, error) {
 
 func (c *guardedConn) Write(p []byte) (int, error) {
 	if c.onWrite != nil {
-		c.onWrite()
+		c.onWrite(p)
 	}
 	if err := c.wait(); err != nil {
 		return 0, err
