@@ -16,10 +16,10 @@ import (
 func watchOutages(
 	e *experiment.Experiment, cluster *lab.Lab, admin adminv1.AdminClient, clients *load.Load,
 ) (start func(context.Context), stop func()) {
-	isTotalOutage := func(a *experiment.Activity) bool {
-		return a.Provider.Postern != nil && a.Provider.Postern.Fault.IsTotalOutage()
+	needsWitness := func(a *experiment.Activity) bool {
+		return a.Provider.Postern != nil && cluster.NeedsWitness(a.Provider.Postern.Fault)
 	}
-	if !slices.ContainsFunc(e.Activities(), isTotalOutage) {
+	if !slices.ContainsFunc(e.Activities(), needsWitness) {
 		return func(context.Context) {}, func() {}
 	}
 	witness := application.NewWitness(admin)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/posternhq/postern/internal/outage"
 	"github.com/posternhq/postern/internal/sched"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
 const (
@@ -60,10 +62,16 @@ func (w *Witness) Start(ctx context.Context) (stop func()) {
 }
 
 // Follow must be called right before an outage begins, and the returned function right before the outage ends. That
-// function reports whether the outage has affected a resource that the traffic has used, before or during the outage.
+// function reports whether the outage has affected a resource that the traffic has used, before or during the outage. The
+// outage can also be a fault of the processes of the user's servers.
 func (w *Witness) Follow(ctx context.Context, f fault.Fault) (finish func() (met bool)) {
 	ctx = context.WithoutCancel(ctx)
+	isMet := func(surveys []*survey) bool { return w.isMetBy(f, surveys) }
 	w.locked(ctx, func(ctx context.Context) {
+		if f.IsOfUserServers() {
+			servers := w.serversOf(ctx, f)
+			isMet = func(surveys []*survey) bool { return w.leadsTo(servers, surveys) }
+		}
 		for _, s := range w.survey(ctx) {
 			for _, d := range s.GetDependencies() {
 				w.app.dependencies.add(w.app.labels.describe(d))
@@ -73,7 +81,7 @@ func (w *Witness) Follow(ctx context.Context, f fault.Fault) (finish func() (met
 	met := false
 	check := func(ctx context.Context) {
 		if !met {
-			w.locked(ctx, func(ctx context.Context) { met = w.isMetBy(f, w.survey(ctx)) })
+			w.locked(ctx, func(ctx context.Context) { met = isMet(w.survey(ctx)) })
 		}
 	}
 	stop := repeatInBackground(ctx, check)
@@ -159,6 +167,38 @@ func (w *Witness) isMetBy(f fault.Fault, surveys []*survey) bool {
 	}
 	return slices.ContainsFunc(a.dependencies, servedBefore) || slices.ContainsFunc(a.calls.awsCalls, isLostService) ||
 		slices.ContainsFunc(surveys, meets)
+}
+
+// serversOf returns all replicas of the servers whose processes a fault names.
+func (w *Witness) serversOf(ctx context.Context, f fault.Fault) []*statev1.Server {
+	// Without a response, there are no servers, and the fault keeps its own hits.
+	listed, _ := w.app.cfg.Admin.ListServers(ctx, &adminv1.ListServersRequest{})
+	return slices.DeleteFunc(listed.GetServers(), func(s *statev1.Server) bool {
+		name := strings.TrimSuffix(s.GetName(), ".internal")
+		return !slices.ContainsFunc(f.On, func(process string) bool { return process == name || fault.IsReplicaName(process, name) })
+	})
+}
+
+// leadsTo reports whether the traffic leads to any of the servers. It is true for a program that is no server, whose
+// purpose no traffic shows.
+func (w *Witness) leadsTo(servers []*statev1.Server, surveys []*survey) bool {
+	var destinations []string
+	for _, c := range w.app.calls.calls {
+		if !c.used.Before(w.app.calls.began) {
+			destinations = append(destinations, c.host, c.address)
+		}
+	}
+	for _, s := range surveys {
+		destinations = append(destinations, s.GetAbsentTargets()...)
+		for _, d := range s.GetDependencies() {
+			if d.GetKind() == adminv1.DependencyKind_DEPENDENCY_KIND_TARGET {
+				destinations = append(destinations, d.GetAddress())
+			}
+		}
+	}
+	return len(servers) == 0 || slices.ContainsFunc(servers, func(s *statev1.Server) bool {
+		return slices.Contains(destinations, s.GetName()) || slices.Contains(destinations, s.GetAddress())
+	})
 }
 
 // isIdle reports whether a resource is a standby, and was a standby before the outages too. A failover makes the

@@ -4,11 +4,13 @@ import (
 	"context"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"google.golang.org/grpc"
 
 	"github.com/posternhq/postern/internal/fault"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
 // tracingAdmin is a cluster in which every call has the same dependency.
@@ -73,5 +75,31 @@ func TestWitness(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestWhichTrafficLeadsToAServer(t *testing.T) {
+	servers := []*statev1.Server{{Name: "orders.internal", Address: "10.0.0.5"}}
+	behind := func(kind adminv1.DependencyKind) *adminv1.Survey {
+		return &adminv1.Survey{Dependencies: []*adminv1.Dependency{{Kind: kind, Address: "10.0.0.5"}}}
+	}
+	later := time.Now().Add(time.Hour)
+	for name, c := range map[string]struct {
+		call   call
+		survey *adminv1.Survey
+		want   bool
+	}{
+		"its name":           {call{host: "orders.internal", used: later}, nil, true},
+		"its address":        {call{host: "alias", address: "10.0.0.5", used: later}, nil, true},
+		"another server":     {call{host: "cache.internal", address: "10.0.0.6", used: later}, nil, false},
+		"an idle connection": {call{host: "orders.internal"}, behind(adminv1.DependencyKind_DEPENDENCY_KIND_SERVER), false},
+		"a load balancer":    {call{}, behind(adminv1.DependencyKind_DEPENDENCY_KIND_TARGET), true},
+		"a vanished target":  {call{}, &adminv1.Survey{AbsentTargets: []string{"10.0.0.5"}}, true},
+	} {
+		w := NewWitness(nil)
+		w.app.calls.calls = []*call{&c.call}
+		if got := w.leadsTo(servers, []*survey{{Survey: c.survey}}); got != c.want || !w.leadsTo(nil, nil) {
+			t.Errorf("%s: got %t", name, got)
+		}
 	}
 }

@@ -206,6 +206,9 @@ func (s *Server) Health(q *edgev1.HealthQuery) *edgev1.HealthReport {
 	for ; c.index < q.GetIndex() && ctx.Err() == nil; c = s.current.Load() {
 		wait(c.replaced)
 	}
+	if q.GetRecovers() {
+		c.recoverTargets(ctx)
+	}
 	report := &edgev1.HealthReport{}
 	g := c.groups[q.GetTargetGroupArn()]
 	if g == nil {
@@ -231,6 +234,30 @@ func (s *Server) Health(q *edgev1.HealthQuery) *edgev1.HealthReport {
 		}
 	}
 	return report
+}
+
+// recoverTargets checks each target that is not healthy without a pause, until it is healthy or a check fails.
+func (c *configuration) recoverTargets(ctx context.Context) {
+	var checking sync.WaitGroup
+	for _, g := range c.groups {
+		for _, m := range g.members {
+			checking.Go(func() { m.health.recover(ctx) })
+		}
+	}
+	checking.Wait()
+}
+
+func (t *target) recover(ctx context.Context) {
+	for isRecovering := true; isRecovering && t.state().GetState() != loadbalancer.Healthy; {
+		select {
+		case <-t.checkNow():
+		case <-ctx.Done():
+			return
+		}
+		t.mu.Lock()
+		isRecovering = t.health != nil && t.streak > 0
+		t.mu.Unlock()
+	}
 }
 
 // checkNow requests a check. It returns a channel that is closed when that check has ended.

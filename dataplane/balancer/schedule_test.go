@@ -69,3 +69,34 @@ func TestPatience(t *testing.T) {
 		}
 	}
 }
+
+func TestTargetThatWorksAgainRecoversOnRequest(t *testing.T) {
+	var status, checks atomic.Int32
+	status.Store(http.StatusServiceUnavailable)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		checks.Add(1)
+		w.WriteHeader(int(status.Load()))
+	}))
+	t.Cleanup(server.Close)
+	at := netip.MustParseAddrPort(server.Listener.Addr().String())
+	to := &edgev1.Socket{Address: at.Addr().String(), Port: uint32(at.Port())}
+	l := newLab(t, loadbalancer.HTTP, targetAt("10.0.0.1", &edgev1.Path{To: to}))
+	l.awaitHealth("unhealthyTarget.ResponseCodeMismatch")
+	g := l.balancer.Groups[0]
+	g.Instant = false
+	g.CheckInterval = int64(time.Hour)
+	g.Group.HealthyThresholdCount = new(int32(5))
+	l.install()
+	poll.Until(t, "the new settings are in use", func() bool { return len(l.Pending()) == 0 })
+
+	const mostChecks = 3
+	checks.Store(0)
+	if l.current.Load().recoverTargets(t.Context()); checks.Load() > mostChecks {
+		t.Errorf("a broken target got %d checks", checks.Load())
+	}
+	status.Store(http.StatusOK)
+	poll.Until(t, "the target is healthy", func() bool {
+		l.Health(&edgev1.HealthQuery{Recovers: true})
+		return len(l.TargetReport().Healthy) == 1
+	})
+}

@@ -36,7 +36,7 @@ var knownActions = []serviceActions{
 		ExplainDecision ExplainName FollowDnsChanges GetCanaryCounts GetSettings GetTraffic HashState KeepServer
 		ListAccounts ListAuditEvents ListCertificates ListDecisions ListDnsChanges ListDnsFaults
 		ListFlows ListLabels ListPeers ListServers ListWarnings LoadExisting ReadLogs ReadRequests ReportFlows
-		RegisterPlaces RemovePeer RemovePlace RemoveServer Reset RevokeCertificate RouteFunctionCall SaveSnapshot SetDnsFault Status
+		RecoverTargets RegisterPlaces RemovePeer RemovePlace RemoveServer Reset RevokeCertificate RouteFunctionCall SaveSnapshot SetDnsFault Status
 		TransferLeader TryPolicy UpdateSettings UseConsoleLink Wait WatchOutages`)},
 	{"ec2", false, strings.Fields(`
 		AcceptTransitGatewayPeeringAttachment

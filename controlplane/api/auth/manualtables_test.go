@@ -51,7 +51,7 @@ var manualCommands = []struct{ commands, actions, note string }{
 	{"dns advance", "AdvanceDns", ""},
 	{"dns explain", "ExplainName", ""},
 	{"dns trace", "GetSettings ListDnsChanges FollowDnsChanges", ""},
-	{"fault", "ListDnsFaults SetDnsFault ClearDnsFaults Status", "These actions also cover outages."},
+	{"fault", "ListDnsFaults SetDnsFault ClearDnsFaults Status RecoverTargets", "These actions also cover outages."},
 	{
 		"chaos sweep",
 		"GetSettings EnsureClient Wait ExplainConnection SetDnsFault ListDnsFaults ClearDnsFaults ReadRequests ListFlows",

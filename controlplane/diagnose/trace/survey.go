@@ -203,6 +203,7 @@ func (s *survey) addTargets(b *reach.Balancer, group *statev1.Record, reports []
 		to := b.Unfiltered(b.Nodes[0], m.Address, m.Target.GetPort()).To
 		if to.ID() == "" {
 			s.addGap("The target %s, which is outside the simulation.", m.Address)
+			s.result.AbsentTargets = distinct.Append(s.result.AbsentTargets, m.Address)
 			continue
 		}
 		s.addHost(adminv1.DependencyKind_DEPENDENCY_KIND_TARGET_GROUP, group.GetKey().GetId(), to)

@@ -11,6 +11,7 @@ import (
 	"github.com/posternhq/postern/internal/sched"
 	"github.com/posternhq/postern/internal/supervision"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
+	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
 // A watch finds out whether a program has depended on a fault whose hits do not show that.
@@ -25,29 +26,31 @@ type watch struct {
 func (c Cluster) watch(ctx context.Context, f fault.Fault) watch {
 	ctx = context.WithoutCancel(ctx)
 	switch {
-	case !f.CountsHits():
-		return c.watchDroppedConnections(ctx, f)
+	case !f.CountsHits(), f.IsOfUserServers():
+		return c.watchTraffic(ctx, f)
 	case f.Has(fault.Stops) && c.Supervisor != nil:
 		return c.watchEdges(ctx)
 	}
 	return watch{func() {}, func(*supervision.Held) {}}
 }
 
-// watchDroppedConnections counts one hit if the program's traffic has depended on the lost resource, as an experiment does.
-func (c Cluster) watchDroppedConnections(ctx context.Context, f fault.Fault) watch {
+// watchTraffic gives a fault hits only if the program's traffic has depended on the lost resource, as an experiment does.
+func (c Cluster) watchTraffic(ctx context.Context, f fault.Fault) watch {
 	witness := application.NewWitness(c.Admin)
 	stop := witness.Start(ctx)
 	finish := witness.Follow(ctx, f)
-	var hits int64
+	var isMet bool
 	return watch{
 		beforeEnd: func() {
-			if finish() {
-				hits = 1
-			}
+			isMet = finish()
 			stop()
 		},
 		correct: func(ended *supervision.Held) {
-			ended.Hits = hits
+			if !isMet {
+				ended.Hits = 0
+			} else if !f.CountsHits() {
+				ended.Hits = 1
+			}
 			ended.HitsIncomplete = false
 		},
 	}
@@ -99,13 +102,15 @@ func (c Cluster) acceptedByEdge(ctx context.Context) map[string]float64 {
 	return accepted
 }
 
-// hasConnectedSince reports whether a program in a VPC has tried to connect to a simulated address.
+// hasConnectedSince reports whether a program in a VPC has tried to connect to a simulated address that an edge serves.
 func (c Cluster) hasConnectedSince(ctx context.Context, began time.Time) bool {
 	ctx, cancel := context.WithTimeout(ctx, resumeTime)
 	defer cancel()
 	// An error only leaves the evidence missing.
 	response, _ := c.Admin.ListFlows(ctx, &adminv1.ListFlowsRequest{WithinMs: time.Since(began).Milliseconds()})
+	listed, _ := c.Admin.ListServers(ctx, &adminv1.ListServersRequest{})
 	return slices.ContainsFunc(response.GetFlows(), func(f *adminv1.Flow) bool {
-		return f.GetKind() == adminv1.FlowKind_FLOW_KIND_CONNECTION && !f.GetExternal()
+		isToServer := slices.ContainsFunc(listed.GetServers(), func(s *statev1.Server) bool { return s.GetAddress() == f.GetAddress() })
+		return f.GetKind() == adminv1.FlowKind_FLOW_KIND_CONNECTION && !f.GetExternal() && !isToServer
 	})
 }

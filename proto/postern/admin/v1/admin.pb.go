@@ -2520,6 +2520,78 @@ func (x *UpdateSettingsResponse) GetIndex() uint64 {
 	return 0
 }
 
+type RecoverTargetsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecoverTargetsRequest) Reset() {
+	*x = RecoverTargetsRequest{}
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecoverTargetsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecoverTargetsRequest) ProtoMessage() {}
+
+func (x *RecoverTargetsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecoverTargetsRequest.ProtoReflect.Descriptor instead.
+func (*RecoverTargetsRequest) Descriptor() ([]byte, []int) {
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{33}
+}
+
+type RecoverTargetsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecoverTargetsResponse) Reset() {
+	*x = RecoverTargetsResponse{}
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecoverTargetsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecoverTargetsResponse) ProtoMessage() {}
+
+func (x *RecoverTargetsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecoverTargetsResponse.ProtoReflect.Descriptor instead.
+func (*RecoverTargetsResponse) Descriptor() ([]byte, []int) {
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{34}
+}
+
 type AdvanceDnsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	DurationMs    int64                  `protobuf:"varint,1,opt,name=duration_ms,json=durationMs,proto3" json:"duration_ms,omitempty"`
@@ -2529,7 +2601,7 @@ type AdvanceDnsRequest struct {
 
 func (x *AdvanceDnsRequest) Reset() {
 	*x = AdvanceDnsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[33]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2541,7 +2613,7 @@ func (x *AdvanceDnsRequest) String() string {
 func (*AdvanceDnsRequest) ProtoMessage() {}
 
 func (x *AdvanceDnsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[33]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2554,7 +2626,7 @@ func (x *AdvanceDnsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceDnsRequest.ProtoReflect.Descriptor instead.
 func (*AdvanceDnsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{33}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *AdvanceDnsRequest) GetDurationMs() int64 {
@@ -2574,7 +2646,7 @@ type AdvanceDnsResponse struct {
 
 func (x *AdvanceDnsResponse) Reset() {
 	*x = AdvanceDnsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[34]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2586,7 +2658,7 @@ func (x *AdvanceDnsResponse) String() string {
 func (*AdvanceDnsResponse) ProtoMessage() {}
 
 func (x *AdvanceDnsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[34]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2599,7 +2671,7 @@ func (x *AdvanceDnsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceDnsResponse.ProtoReflect.Descriptor instead.
 func (*AdvanceDnsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{34}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *AdvanceDnsResponse) GetDnsNowUnixNano() int64 {
@@ -2634,7 +2706,7 @@ type ListDnsChangesRequest struct {
 
 func (x *ListDnsChangesRequest) Reset() {
 	*x = ListDnsChangesRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[35]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2646,7 +2718,7 @@ func (x *ListDnsChangesRequest) String() string {
 func (*ListDnsChangesRequest) ProtoMessage() {}
 
 func (x *ListDnsChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[35]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2659,7 +2731,7 @@ func (x *ListDnsChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDnsChangesRequest.ProtoReflect.Descriptor instead.
 func (*ListDnsChangesRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{35}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ListDnsChangesRequest) GetSubject() string {
@@ -2708,7 +2780,7 @@ type DnsChangeStatus struct {
 
 func (x *DnsChangeStatus) Reset() {
 	*x = DnsChangeStatus{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[36]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2720,7 +2792,7 @@ func (x *DnsChangeStatus) String() string {
 func (*DnsChangeStatus) ProtoMessage() {}
 
 func (x *DnsChangeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[36]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2733,7 +2805,7 @@ func (x *DnsChangeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsChangeStatus.ProtoReflect.Descriptor instead.
 func (*DnsChangeStatus) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{36}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *DnsChangeStatus) GetId() string {
@@ -2817,7 +2889,7 @@ type AuthorityInstant struct {
 
 func (x *AuthorityInstant) Reset() {
 	*x = AuthorityInstant{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[37]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2829,7 +2901,7 @@ func (x *AuthorityInstant) String() string {
 func (*AuthorityInstant) ProtoMessage() {}
 
 func (x *AuthorityInstant) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[37]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2842,7 +2914,7 @@ func (x *AuthorityInstant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityInstant.ProtoReflect.Descriptor instead.
 func (*AuthorityInstant) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{37}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *AuthorityInstant) GetPlace() string {
@@ -2900,7 +2972,7 @@ type ListDnsChangesResponse struct {
 
 func (x *ListDnsChangesResponse) Reset() {
 	*x = ListDnsChangesResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[38]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2912,7 +2984,7 @@ func (x *ListDnsChangesResponse) String() string {
 func (*ListDnsChangesResponse) ProtoMessage() {}
 
 func (x *ListDnsChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[38]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2925,7 +2997,7 @@ func (x *ListDnsChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDnsChangesResponse.ProtoReflect.Descriptor instead.
 func (*ListDnsChangesResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{38}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ListDnsChangesResponse) GetChanges() []*DnsChangeStatus {
@@ -2985,7 +3057,7 @@ type DnsFault struct {
 
 func (x *DnsFault) Reset() {
 	*x = DnsFault{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[39]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2997,7 +3069,7 @@ func (x *DnsFault) String() string {
 func (*DnsFault) ProtoMessage() {}
 
 func (x *DnsFault) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[39]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3010,7 +3082,7 @@ func (x *DnsFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsFault.ProtoReflect.Descriptor instead.
 func (*DnsFault) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{39}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *DnsFault) GetId() string {
@@ -3150,7 +3222,7 @@ type SetDnsFaultRequest struct {
 
 func (x *SetDnsFaultRequest) Reset() {
 	*x = SetDnsFaultRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[40]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3162,7 +3234,7 @@ func (x *SetDnsFaultRequest) String() string {
 func (*SetDnsFaultRequest) ProtoMessage() {}
 
 func (x *SetDnsFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[40]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3175,7 +3247,7 @@ func (x *SetDnsFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDnsFaultRequest.ProtoReflect.Descriptor instead.
 func (*SetDnsFaultRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{40}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *SetDnsFaultRequest) GetKind() string {
@@ -3262,7 +3334,7 @@ type SetDnsFaultResponse struct {
 
 func (x *SetDnsFaultResponse) Reset() {
 	*x = SetDnsFaultResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[41]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3274,7 +3346,7 @@ func (x *SetDnsFaultResponse) String() string {
 func (*SetDnsFaultResponse) ProtoMessage() {}
 
 func (x *SetDnsFaultResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[41]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3287,7 +3359,7 @@ func (x *SetDnsFaultResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDnsFaultResponse.ProtoReflect.Descriptor instead.
 func (*SetDnsFaultResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{41}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SetDnsFaultResponse) GetFault() *DnsFault {
@@ -3336,7 +3408,7 @@ type ListDnsFaultsRequest struct {
 
 func (x *ListDnsFaultsRequest) Reset() {
 	*x = ListDnsFaultsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[42]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3348,7 +3420,7 @@ func (x *ListDnsFaultsRequest) String() string {
 func (*ListDnsFaultsRequest) ProtoMessage() {}
 
 func (x *ListDnsFaultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[42]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3361,7 +3433,7 @@ func (x *ListDnsFaultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDnsFaultsRequest.ProtoReflect.Descriptor instead.
 func (*ListDnsFaultsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{42}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ListDnsFaultsRequest) GetWithImpacts() bool {
@@ -3417,7 +3489,7 @@ type ListDnsFaultsResponse struct {
 
 func (x *ListDnsFaultsResponse) Reset() {
 	*x = ListDnsFaultsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[43]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3429,7 +3501,7 @@ func (x *ListDnsFaultsResponse) String() string {
 func (*ListDnsFaultsResponse) ProtoMessage() {}
 
 func (x *ListDnsFaultsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[43]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3442,7 +3514,7 @@ func (x *ListDnsFaultsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDnsFaultsResponse.ProtoReflect.Descriptor instead.
 func (*ListDnsFaultsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{43}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ListDnsFaultsResponse) GetFaults() []*DnsFault {
@@ -3501,7 +3573,7 @@ type Impact struct {
 
 func (x *Impact) Reset() {
 	*x = Impact{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[44]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3513,7 +3585,7 @@ func (x *Impact) String() string {
 func (*Impact) ProtoMessage() {}
 
 func (x *Impact) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[44]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3526,7 +3598,7 @@ func (x *Impact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Impact.ProtoReflect.Descriptor instead.
 func (*Impact) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{44}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Impact) GetResource() string {
@@ -3565,7 +3637,7 @@ type ClearDnsFaultsRequest struct {
 
 func (x *ClearDnsFaultsRequest) Reset() {
 	*x = ClearDnsFaultsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[45]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3577,7 +3649,7 @@ func (x *ClearDnsFaultsRequest) String() string {
 func (*ClearDnsFaultsRequest) ProtoMessage() {}
 
 func (x *ClearDnsFaultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[45]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3590,7 +3662,7 @@ func (x *ClearDnsFaultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearDnsFaultsRequest.ProtoReflect.Descriptor instead.
 func (*ClearDnsFaultsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{45}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ClearDnsFaultsRequest) GetIds() []string {
@@ -3631,7 +3703,7 @@ type ClearDnsFaultsResponse struct {
 
 func (x *ClearDnsFaultsResponse) Reset() {
 	*x = ClearDnsFaultsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[46]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3643,7 +3715,7 @@ func (x *ClearDnsFaultsResponse) String() string {
 func (*ClearDnsFaultsResponse) ProtoMessage() {}
 
 func (x *ClearDnsFaultsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[46]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3656,7 +3728,7 @@ func (x *ClearDnsFaultsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearDnsFaultsResponse.ProtoReflect.Descriptor instead.
 func (*ClearDnsFaultsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{46}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ClearDnsFaultsResponse) GetCleared() []*DnsFault {
@@ -3694,7 +3766,7 @@ type EnsureClientRequest struct {
 
 func (x *EnsureClientRequest) Reset() {
 	*x = EnsureClientRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[47]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3706,7 +3778,7 @@ func (x *EnsureClientRequest) String() string {
 func (*EnsureClientRequest) ProtoMessage() {}
 
 func (x *EnsureClientRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[47]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3719,7 +3791,7 @@ func (x *EnsureClientRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnsureClientRequest.ProtoReflect.Descriptor instead.
 func (*EnsureClientRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{47}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *EnsureClientRequest) GetAccount() string {
@@ -3828,7 +3900,7 @@ type EnsureClientResponse struct {
 
 func (x *EnsureClientResponse) Reset() {
 	*x = EnsureClientResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[48]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3840,7 +3912,7 @@ func (x *EnsureClientResponse) String() string {
 func (*EnsureClientResponse) ProtoMessage() {}
 
 func (x *EnsureClientResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[48]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3853,7 +3925,7 @@ func (x *EnsureClientResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnsureClientResponse.ProtoReflect.Descriptor instead.
 func (*EnsureClientResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{48}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *EnsureClientResponse) GetNetworkInterfaceId() string {
@@ -4010,7 +4082,7 @@ type StandbyClient struct {
 
 func (x *StandbyClient) Reset() {
 	*x = StandbyClient{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[49]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4022,7 +4094,7 @@ func (x *StandbyClient) String() string {
 func (*StandbyClient) ProtoMessage() {}
 
 func (x *StandbyClient) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[49]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4035,7 +4107,7 @@ func (x *StandbyClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyClient.ProtoReflect.Descriptor instead.
 func (*StandbyClient) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{49}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *StandbyClient) GetAddress() string {
@@ -4079,7 +4151,7 @@ type RealNetwork struct {
 
 func (x *RealNetwork) Reset() {
 	*x = RealNetwork{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[50]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4091,7 +4163,7 @@ func (x *RealNetwork) String() string {
 func (*RealNetwork) ProtoMessage() {}
 
 func (x *RealNetwork) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[50]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4104,7 +4176,7 @@ func (x *RealNetwork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RealNetwork.ProtoReflect.Descriptor instead.
 func (*RealNetwork) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{50}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *RealNetwork) GetResolvers() []string {
@@ -4135,7 +4207,7 @@ type EnsureFunctionSessionRequest struct {
 
 func (x *EnsureFunctionSessionRequest) Reset() {
 	*x = EnsureFunctionSessionRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[51]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4147,7 +4219,7 @@ func (x *EnsureFunctionSessionRequest) String() string {
 func (*EnsureFunctionSessionRequest) ProtoMessage() {}
 
 func (x *EnsureFunctionSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[51]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4160,7 +4232,7 @@ func (x *EnsureFunctionSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnsureFunctionSessionRequest.ProtoReflect.Descriptor instead.
 func (*EnsureFunctionSessionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{51}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *EnsureFunctionSessionRequest) GetFunctionName() string {
@@ -4199,7 +4271,7 @@ type EnsureFunctionSessionResponse struct {
 
 func (x *EnsureFunctionSessionResponse) Reset() {
 	*x = EnsureFunctionSessionResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[52]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4211,7 +4283,7 @@ func (x *EnsureFunctionSessionResponse) String() string {
 func (*EnsureFunctionSessionResponse) ProtoMessage() {}
 
 func (x *EnsureFunctionSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[52]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4224,7 +4296,7 @@ func (x *EnsureFunctionSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnsureFunctionSessionResponse.ProtoReflect.Descriptor instead.
 func (*EnsureFunctionSessionResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{52}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *EnsureFunctionSessionResponse) GetAccessKeyId() string {
@@ -4269,7 +4341,7 @@ type RouteFunctionCallRequest struct {
 
 func (x *RouteFunctionCallRequest) Reset() {
 	*x = RouteFunctionCallRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[53]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4281,7 +4353,7 @@ func (x *RouteFunctionCallRequest) String() string {
 func (*RouteFunctionCallRequest) ProtoMessage() {}
 
 func (x *RouteFunctionCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[53]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4294,7 +4366,7 @@ func (x *RouteFunctionCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteFunctionCallRequest.ProtoReflect.Descriptor instead.
 func (*RouteFunctionCallRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{53}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *RouteFunctionCallRequest) GetFunction() string {
@@ -4341,7 +4413,7 @@ type RouteFunctionCallResponse struct {
 
 func (x *RouteFunctionCallResponse) Reset() {
 	*x = RouteFunctionCallResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[54]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4353,7 +4425,7 @@ func (x *RouteFunctionCallResponse) String() string {
 func (*RouteFunctionCallResponse) ProtoMessage() {}
 
 func (x *RouteFunctionCallResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[54]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4366,7 +4438,7 @@ func (x *RouteFunctionCallResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteFunctionCallResponse.ProtoReflect.Descriptor instead.
 func (*RouteFunctionCallResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{54}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *RouteFunctionCallResponse) GetStopped() bool {
@@ -4406,7 +4478,7 @@ type CreateInstanceSessionRequest struct {
 
 func (x *CreateInstanceSessionRequest) Reset() {
 	*x = CreateInstanceSessionRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[55]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4418,7 +4490,7 @@ func (x *CreateInstanceSessionRequest) String() string {
 func (*CreateInstanceSessionRequest) ProtoMessage() {}
 
 func (x *CreateInstanceSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[55]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4431,7 +4503,7 @@ func (x *CreateInstanceSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateInstanceSessionRequest.ProtoReflect.Descriptor instead.
 func (*CreateInstanceSessionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{55}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *CreateInstanceSessionRequest) GetInstanceId() string {
@@ -4457,7 +4529,7 @@ type CreateInstanceSessionResponse struct {
 
 func (x *CreateInstanceSessionResponse) Reset() {
 	*x = CreateInstanceSessionResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[56]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4469,7 +4541,7 @@ func (x *CreateInstanceSessionResponse) String() string {
 func (*CreateInstanceSessionResponse) ProtoMessage() {}
 
 func (x *CreateInstanceSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[56]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4482,7 +4554,7 @@ func (x *CreateInstanceSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateInstanceSessionResponse.ProtoReflect.Descriptor instead.
 func (*CreateInstanceSessionResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{56}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *CreateInstanceSessionResponse) GetAccessKeyId() string {
@@ -4531,7 +4603,7 @@ type AddressMapping struct {
 
 func (x *AddressMapping) Reset() {
 	*x = AddressMapping{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[57]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4543,7 +4615,7 @@ func (x *AddressMapping) String() string {
 func (*AddressMapping) ProtoMessage() {}
 
 func (x *AddressMapping) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[57]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4556,7 +4628,7 @@ func (x *AddressMapping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressMapping.ProtoReflect.Descriptor instead.
 func (*AddressMapping) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{57}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *AddressMapping) GetVpc() string {
@@ -4602,7 +4674,7 @@ type KeepServerRequest struct {
 
 func (x *KeepServerRequest) Reset() {
 	*x = KeepServerRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[58]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4614,7 +4686,7 @@ func (x *KeepServerRequest) String() string {
 func (*KeepServerRequest) ProtoMessage() {}
 
 func (x *KeepServerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[58]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4627,7 +4699,7 @@ func (x *KeepServerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepServerRequest.ProtoReflect.Descriptor instead.
 func (*KeepServerRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{58}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *KeepServerRequest) GetVpc() string {
@@ -4723,7 +4795,7 @@ type KeepServerResponse struct {
 
 func (x *KeepServerResponse) Reset() {
 	*x = KeepServerResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[59]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4735,7 +4807,7 @@ func (x *KeepServerResponse) String() string {
 func (*KeepServerResponse) ProtoMessage() {}
 
 func (x *KeepServerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[59]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4748,7 +4820,7 @@ func (x *KeepServerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepServerResponse.ProtoReflect.Descriptor instead.
 func (*KeepServerResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{59}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *KeepServerResponse) GetServer() *v11.Server {
@@ -4851,7 +4923,7 @@ type ClientDecision struct {
 
 func (x *ClientDecision) Reset() {
 	*x = ClientDecision{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[60]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4863,7 +4935,7 @@ func (x *ClientDecision) String() string {
 func (*ClientDecision) ProtoMessage() {}
 
 func (x *ClientDecision) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[60]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4876,7 +4948,7 @@ func (x *ClientDecision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientDecision.ProtoReflect.Descriptor instead.
 func (*ClientDecision) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{60}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ClientDecision) GetBindAddress() string {
@@ -4928,7 +5000,7 @@ type RemoteClient struct {
 
 func (x *RemoteClient) Reset() {
 	*x = RemoteClient{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[61]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4940,7 +5012,7 @@ func (x *RemoteClient) String() string {
 func (*RemoteClient) ProtoMessage() {}
 
 func (x *RemoteClient) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[61]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4953,7 +5025,7 @@ func (x *RemoteClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoteClient.ProtoReflect.Descriptor instead.
 func (*RemoteClient) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{61}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *RemoteClient) GetAddress() string {
@@ -4990,7 +5062,7 @@ type Ingress struct {
 
 func (x *Ingress) Reset() {
 	*x = Ingress{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[62]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5002,7 +5074,7 @@ func (x *Ingress) String() string {
 func (*Ingress) ProtoMessage() {}
 
 func (x *Ingress) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[62]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5015,7 +5087,7 @@ func (x *Ingress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ingress.ProtoReflect.Descriptor instead.
 func (*Ingress) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{62}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Ingress) GetFromPort() uint32 {
@@ -5049,7 +5121,7 @@ type RemoveServerRequest struct {
 
 func (x *RemoveServerRequest) Reset() {
 	*x = RemoveServerRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[63]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5061,7 +5133,7 @@ func (x *RemoveServerRequest) String() string {
 func (*RemoveServerRequest) ProtoMessage() {}
 
 func (x *RemoveServerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[63]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5074,7 +5146,7 @@ func (x *RemoveServerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveServerRequest.ProtoReflect.Descriptor instead.
 func (*RemoveServerRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{63}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *RemoveServerRequest) GetVpc() string {
@@ -5100,7 +5172,7 @@ type RemoveServerResponse struct {
 
 func (x *RemoveServerResponse) Reset() {
 	*x = RemoveServerResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[64]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5112,7 +5184,7 @@ func (x *RemoveServerResponse) String() string {
 func (*RemoveServerResponse) ProtoMessage() {}
 
 func (x *RemoveServerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[64]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5125,7 +5197,7 @@ func (x *RemoveServerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveServerResponse.ProtoReflect.Descriptor instead.
 func (*RemoveServerResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{64}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *RemoveServerResponse) GetIndex() uint64 {
@@ -5145,7 +5217,7 @@ type ListServersRequest struct {
 
 func (x *ListServersRequest) Reset() {
 	*x = ListServersRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[65]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5157,7 +5229,7 @@ func (x *ListServersRequest) String() string {
 func (*ListServersRequest) ProtoMessage() {}
 
 func (x *ListServersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[65]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5170,7 +5242,7 @@ func (x *ListServersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServersRequest.ProtoReflect.Descriptor instead.
 func (*ListServersRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{65}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ListServersRequest) GetVpc() string {
@@ -5189,7 +5261,7 @@ type ListServersResponse struct {
 
 func (x *ListServersResponse) Reset() {
 	*x = ListServersResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[66]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5201,7 +5273,7 @@ func (x *ListServersResponse) String() string {
 func (*ListServersResponse) ProtoMessage() {}
 
 func (x *ListServersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[66]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5214,7 +5286,7 @@ func (x *ListServersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServersResponse.ProtoReflect.Descriptor instead.
 func (*ListServersResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{66}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ListServersResponse) GetServers() []*v11.Server {
@@ -5234,7 +5306,7 @@ type ExplainDecisionRequest struct {
 
 func (x *ExplainDecisionRequest) Reset() {
 	*x = ExplainDecisionRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[67]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5246,7 +5318,7 @@ func (x *ExplainDecisionRequest) String() string {
 func (*ExplainDecisionRequest) ProtoMessage() {}
 
 func (x *ExplainDecisionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[67]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5259,7 +5331,7 @@ func (x *ExplainDecisionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainDecisionRequest.ProtoReflect.Descriptor instead.
 func (*ExplainDecisionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{67}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ExplainDecisionRequest) GetId() string {
@@ -5278,7 +5350,7 @@ type ExplainDecisionResponse struct {
 
 func (x *ExplainDecisionResponse) Reset() {
 	*x = ExplainDecisionResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[68]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5290,7 +5362,7 @@ func (x *ExplainDecisionResponse) String() string {
 func (*ExplainDecisionResponse) ProtoMessage() {}
 
 func (x *ExplainDecisionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[68]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5303,7 +5375,7 @@ func (x *ExplainDecisionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainDecisionResponse.ProtoReflect.Descriptor instead.
 func (*ExplainDecisionResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{68}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ExplainDecisionResponse) GetDecision() *v13.Decision {
@@ -5323,7 +5395,7 @@ type ListDecisionsRequest struct {
 
 func (x *ListDecisionsRequest) Reset() {
 	*x = ListDecisionsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[69]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5335,7 +5407,7 @@ func (x *ListDecisionsRequest) String() string {
 func (*ListDecisionsRequest) ProtoMessage() {}
 
 func (x *ListDecisionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[69]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5348,7 +5420,7 @@ func (x *ListDecisionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDecisionsRequest.ProtoReflect.Descriptor instead.
 func (*ListDecisionsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{69}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ListDecisionsRequest) GetQuery() *v13.DecisionQuery {
@@ -5370,7 +5442,7 @@ type ListDecisionsResponse struct {
 
 func (x *ListDecisionsResponse) Reset() {
 	*x = ListDecisionsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[70]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5382,7 +5454,7 @@ func (x *ListDecisionsResponse) String() string {
 func (*ListDecisionsResponse) ProtoMessage() {}
 
 func (x *ListDecisionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[70]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5395,7 +5467,7 @@ func (x *ListDecisionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDecisionsResponse.ProtoReflect.Descriptor instead.
 func (*ListDecisionsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{70}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ListDecisionsResponse) GetDecisions() []*v13.Decision {
@@ -5422,7 +5494,7 @@ type TryPolicyRequest struct {
 
 func (x *TryPolicyRequest) Reset() {
 	*x = TryPolicyRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[71]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5434,7 +5506,7 @@ func (x *TryPolicyRequest) String() string {
 func (*TryPolicyRequest) ProtoMessage() {}
 
 func (x *TryPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[71]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5447,7 +5519,7 @@ func (x *TryPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TryPolicyRequest.ProtoReflect.Descriptor instead.
 func (*TryPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{71}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *TryPolicyRequest) GetTrial() *v13.PolicyTrial {
@@ -5475,7 +5547,7 @@ type TryPolicyResponse struct {
 
 func (x *TryPolicyResponse) Reset() {
 	*x = TryPolicyResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5487,7 +5559,7 @@ func (x *TryPolicyResponse) String() string {
 func (*TryPolicyResponse) ProtoMessage() {}
 
 func (x *TryPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[72]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5500,7 +5572,7 @@ func (x *TryPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TryPolicyResponse.ProtoReflect.Descriptor instead.
 func (*TryPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{72}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *TryPolicyResponse) GetResult() *v13.TrialResult {
@@ -5557,7 +5629,7 @@ type GetCanaryCountsRequest struct {
 
 func (x *GetCanaryCountsRequest) Reset() {
 	*x = GetCanaryCountsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5569,7 +5641,7 @@ func (x *GetCanaryCountsRequest) String() string {
 func (*GetCanaryCountsRequest) ProtoMessage() {}
 
 func (x *GetCanaryCountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[73]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5582,7 +5654,7 @@ func (x *GetCanaryCountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCanaryCountsRequest.ProtoReflect.Descriptor instead.
 func (*GetCanaryCountsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{73}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *GetCanaryCountsRequest) GetQuery() *v13.CanaryQuery {
@@ -5609,7 +5681,7 @@ type AccessComparison struct {
 
 func (x *AccessComparison) Reset() {
 	*x = AccessComparison{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5621,7 +5693,7 @@ func (x *AccessComparison) String() string {
 func (*AccessComparison) ProtoMessage() {}
 
 func (x *AccessComparison) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[74]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5634,7 +5706,7 @@ func (x *AccessComparison) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessComparison.ProtoReflect.Descriptor instead.
 func (*AccessComparison) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{74}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *AccessComparison) GetDoubts() []*Doubt {
@@ -5660,7 +5732,7 @@ type GetCanaryCountsResponse struct {
 
 func (x *GetCanaryCountsResponse) Reset() {
 	*x = GetCanaryCountsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5672,7 +5744,7 @@ func (x *GetCanaryCountsResponse) String() string {
 func (*GetCanaryCountsResponse) ProtoMessage() {}
 
 func (x *GetCanaryCountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[75]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5685,7 +5757,7 @@ func (x *GetCanaryCountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCanaryCountsResponse.ProtoReflect.Descriptor instead.
 func (*GetCanaryCountsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{75}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *GetCanaryCountsResponse) GetEdges() map[string]*v13.CanaryCounts {
@@ -5731,7 +5803,7 @@ type ReadRequestsRequest struct {
 
 func (x *ReadRequestsRequest) Reset() {
 	*x = ReadRequestsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5743,7 +5815,7 @@ func (x *ReadRequestsRequest) String() string {
 func (*ReadRequestsRequest) ProtoMessage() {}
 
 func (x *ReadRequestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[76]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5756,7 +5828,7 @@ func (x *ReadRequestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadRequestsRequest.ProtoReflect.Descriptor instead.
 func (*ReadRequestsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{76}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ReadRequestsRequest) GetCursor() []byte {
@@ -5799,7 +5871,7 @@ type ReadRequestsResponse struct {
 
 func (x *ReadRequestsResponse) Reset() {
 	*x = ReadRequestsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5811,7 +5883,7 @@ func (x *ReadRequestsResponse) String() string {
 func (*ReadRequestsResponse) ProtoMessage() {}
 
 func (x *ReadRequestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[77]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5824,7 +5896,7 @@ func (x *ReadRequestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadRequestsResponse.ProtoReflect.Descriptor instead.
 func (*ReadRequestsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{77}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ReadRequestsResponse) GetCursor() []byte {
@@ -5894,7 +5966,7 @@ type ServedRequest struct {
 
 func (x *ServedRequest) Reset() {
 	*x = ServedRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5906,7 +5978,7 @@ func (x *ServedRequest) String() string {
 func (*ServedRequest) ProtoMessage() {}
 
 func (x *ServedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[78]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5919,7 +5991,7 @@ func (x *ServedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServedRequest.ProtoReflect.Descriptor instead.
 func (*ServedRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{78}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ServedRequest) GetMethod() string {
@@ -6056,7 +6128,7 @@ type GetTrafficRequest struct {
 
 func (x *GetTrafficRequest) Reset() {
 	*x = GetTrafficRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6068,7 +6140,7 @@ func (x *GetTrafficRequest) String() string {
 func (*GetTrafficRequest) ProtoMessage() {}
 
 func (x *GetTrafficRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[79]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6081,7 +6153,7 @@ func (x *GetTrafficRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTrafficRequest.ProtoReflect.Descriptor instead.
 func (*GetTrafficRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{79}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{81}
 }
 
 type GetTrafficResponse struct {
@@ -6095,7 +6167,7 @@ type GetTrafficResponse struct {
 
 func (x *GetTrafficResponse) Reset() {
 	*x = GetTrafficResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6107,7 +6179,7 @@ func (x *GetTrafficResponse) String() string {
 func (*GetTrafficResponse) ProtoMessage() {}
 
 func (x *GetTrafficResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[80]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6120,7 +6192,7 @@ func (x *GetTrafficResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTrafficResponse.ProtoReflect.Descriptor instead.
 func (*GetTrafficResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{80}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *GetTrafficResponse) GetTraffic() *v13.Traffic {
@@ -6147,7 +6219,7 @@ type ReadLogsRequest struct {
 
 func (x *ReadLogsRequest) Reset() {
 	*x = ReadLogsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6159,7 +6231,7 @@ func (x *ReadLogsRequest) String() string {
 func (*ReadLogsRequest) ProtoMessage() {}
 
 func (x *ReadLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[81]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6172,7 +6244,7 @@ func (x *ReadLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogsRequest.ProtoReflect.Descriptor instead.
 func (*ReadLogsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{81}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ReadLogsRequest) GetQuery() *v13.LogQuery {
@@ -6196,7 +6268,7 @@ type ReadLogsResponse struct {
 
 func (x *ReadLogsResponse) Reset() {
 	*x = ReadLogsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6208,7 +6280,7 @@ func (x *ReadLogsResponse) String() string {
 func (*ReadLogsResponse) ProtoMessage() {}
 
 func (x *ReadLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[82]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6221,7 +6293,7 @@ func (x *ReadLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogsResponse.ProtoReflect.Descriptor instead.
 func (*ReadLogsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{82}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ReadLogsResponse) GetPages() map[string]*v13.LogPage {
@@ -6254,7 +6326,7 @@ type ExplainNameRequest struct {
 
 func (x *ExplainNameRequest) Reset() {
 	*x = ExplainNameRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6266,7 +6338,7 @@ func (x *ExplainNameRequest) String() string {
 func (*ExplainNameRequest) ProtoMessage() {}
 
 func (x *ExplainNameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[83]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6279,7 +6351,7 @@ func (x *ExplainNameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainNameRequest.ProtoReflect.Descriptor instead.
 func (*ExplainNameRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{83}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ExplainNameRequest) GetQuestion() *v14.Question {
@@ -6302,7 +6374,7 @@ type ExplainNameResponse struct {
 
 func (x *ExplainNameResponse) Reset() {
 	*x = ExplainNameResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6314,7 +6386,7 @@ func (x *ExplainNameResponse) String() string {
 func (*ExplainNameResponse) ProtoMessage() {}
 
 func (x *ExplainNameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[84]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6327,7 +6399,7 @@ func (x *ExplainNameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainNameResponse.ProtoReflect.Descriptor instead.
 func (*ExplainNameResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{84}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ExplainNameResponse) GetCauses() []string {
@@ -6364,7 +6436,7 @@ type NameServer struct {
 
 func (x *NameServer) Reset() {
 	*x = NameServer{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6376,7 +6448,7 @@ func (x *NameServer) String() string {
 func (*NameServer) ProtoMessage() {}
 
 func (x *NameServer) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[85]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6389,7 +6461,7 @@ func (x *NameServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameServer.ProtoReflect.Descriptor instead.
 func (*NameServer) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{85}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *NameServer) GetId() string {
@@ -6455,7 +6527,7 @@ type ExplainConnectionRequest struct {
 
 func (x *ExplainConnectionRequest) Reset() {
 	*x = ExplainConnectionRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6467,7 +6539,7 @@ func (x *ExplainConnectionRequest) String() string {
 func (*ExplainConnectionRequest) ProtoMessage() {}
 
 func (x *ExplainConnectionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[86]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6480,7 +6552,7 @@ func (x *ExplainConnectionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainConnectionRequest.ProtoReflect.Descriptor instead.
 func (*ExplainConnectionRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{86}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ExplainConnectionRequest) GetClient() string {
@@ -6620,7 +6692,7 @@ type ExplainConnectionResponse struct {
 
 func (x *ExplainConnectionResponse) Reset() {
 	*x = ExplainConnectionResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6632,7 +6704,7 @@ func (x *ExplainConnectionResponse) String() string {
 func (*ExplainConnectionResponse) ProtoMessage() {}
 
 func (x *ExplainConnectionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[87]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6645,7 +6717,7 @@ func (x *ExplainConnectionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainConnectionResponse.ProtoReflect.Descriptor instead.
 func (*ExplainConnectionResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{87}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ExplainConnectionResponse) GetPaths() []*ConnectionPath {
@@ -6720,7 +6792,7 @@ type Doubt struct {
 
 func (x *Doubt) Reset() {
 	*x = Doubt{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6732,7 +6804,7 @@ func (x *Doubt) String() string {
 func (*Doubt) ProtoMessage() {}
 
 func (x *Doubt) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[88]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6745,7 +6817,7 @@ func (x *Doubt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Doubt.ProtoReflect.Descriptor instead.
 func (*Doubt) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{88}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *Doubt) GetName() string {
@@ -6790,13 +6862,15 @@ type Survey struct {
 	Truncated bool `protobuf:"varint,10,opt,name=truncated,proto3" json:"truncated,omitempty"`
 	// The longest time on the DNS clock that one of the failing health checks can take to detect a failure.
 	LongestDetectionMs int64 `protobuf:"varint,11,opt,name=longest_detection_ms,json=longestDetectionMs,proto3" json:"longest_detection_ms,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The addresses of the registered targets that have no network interface, such as a server that has been down for a while.
+	AbsentTargets []string `protobuf:"bytes,12,rep,name=absent_targets,json=absentTargets,proto3" json:"absent_targets,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Survey) Reset() {
 	*x = Survey{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6808,7 +6882,7 @@ func (x *Survey) String() string {
 func (*Survey) ProtoMessage() {}
 
 func (x *Survey) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[89]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6821,7 +6895,7 @@ func (x *Survey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survey.ProtoReflect.Descriptor instead.
 func (*Survey) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{89}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *Survey) GetDependencies() []*Dependency {
@@ -6901,6 +6975,13 @@ func (x *Survey) GetLongestDetectionMs() int64 {
 	return 0
 }
 
+func (x *Survey) GetAbsentTargets() []string {
+	if x != nil {
+		return x.AbsentTargets
+	}
+	return nil
+}
+
 type SurveyedSubnet struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -6911,7 +6992,7 @@ type SurveyedSubnet struct {
 
 func (x *SurveyedSubnet) Reset() {
 	*x = SurveyedSubnet{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6923,7 +7004,7 @@ func (x *SurveyedSubnet) String() string {
 func (*SurveyedSubnet) ProtoMessage() {}
 
 func (x *SurveyedSubnet) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[90]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6936,7 +7017,7 @@ func (x *SurveyedSubnet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyedSubnet.ProtoReflect.Descriptor instead.
 func (*SurveyedSubnet) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{90}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *SurveyedSubnet) GetId() string {
@@ -6984,7 +7065,7 @@ type Dependency struct {
 
 func (x *Dependency) Reset() {
 	*x = Dependency{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6996,7 +7077,7 @@ func (x *Dependency) String() string {
 func (*Dependency) ProtoMessage() {}
 
 func (x *Dependency) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[91]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7009,7 +7090,7 @@ func (x *Dependency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dependency.ProtoReflect.Descriptor instead.
 func (*Dependency) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{91}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *Dependency) GetKind() DependencyKind {
@@ -7125,7 +7206,7 @@ type ConnectionPath struct {
 
 func (x *ConnectionPath) Reset() {
 	*x = ConnectionPath{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7137,7 +7218,7 @@ func (x *ConnectionPath) String() string {
 func (*ConnectionPath) ProtoMessage() {}
 
 func (x *ConnectionPath) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[92]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7150,7 +7231,7 @@ func (x *ConnectionPath) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectionPath.ProtoReflect.Descriptor instead.
 func (*ConnectionPath) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{92}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ConnectionPath) GetSource() string {
@@ -7240,7 +7321,7 @@ type Hop struct {
 
 func (x *Hop) Reset() {
 	*x = Hop{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7252,7 +7333,7 @@ func (x *Hop) String() string {
 func (*Hop) ProtoMessage() {}
 
 func (x *Hop) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[93]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7265,7 +7346,7 @@ func (x *Hop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hop.ProtoReflect.Descriptor instead.
 func (*Hop) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{93}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *Hop) GetKind() string {
@@ -7369,7 +7450,7 @@ type ListLabelsRequest struct {
 
 func (x *ListLabelsRequest) Reset() {
 	*x = ListLabelsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7381,7 +7462,7 @@ func (x *ListLabelsRequest) String() string {
 func (*ListLabelsRequest) ProtoMessage() {}
 
 func (x *ListLabelsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[94]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7394,7 +7475,7 @@ func (x *ListLabelsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLabelsRequest.ProtoReflect.Descriptor instead.
 func (*ListLabelsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{94}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ListLabelsRequest) GetWithUnlabeled() bool {
@@ -7413,7 +7494,7 @@ type ListLabelsResponse struct {
 
 func (x *ListLabelsResponse) Reset() {
 	*x = ListLabelsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7425,7 +7506,7 @@ func (x *ListLabelsResponse) String() string {
 func (*ListLabelsResponse) ProtoMessage() {}
 
 func (x *ListLabelsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[95]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7438,7 +7519,7 @@ func (x *ListLabelsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLabelsResponse.ProtoReflect.Descriptor instead.
 func (*ListLabelsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{95}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ListLabelsResponse) GetLabels() []*Label {
@@ -7472,14 +7553,18 @@ type Label struct {
 	Name   string   `protobuf:"bytes,10,opt,name=name,proto3" json:"name,omitempty"`
 	Stages []string `protobuf:"bytes,11,rep,name=stages,proto3" json:"stages,omitempty"`
 	// The ARN of a target group.
-	Arn           string `protobuf:"bytes,12,opt,name=arn,proto3" json:"arn,omitempty"`
+	Arn string `protobuf:"bytes,12,opt,name=arn,proto3" json:"arn,omitempty"`
+	// The endpoints that are associated with an API.
+	Endpoints []string `protobuf:"bytes,13,rep,name=endpoints,proto3" json:"endpoints,omitempty"`
+	// True for an endpoint with private DNS.
+	HasPrivateDns bool `protobuf:"varint,14,opt,name=has_private_dns,json=hasPrivateDns,proto3" json:"has_private_dns,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Label) Reset() {
 	*x = Label{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7491,7 +7576,7 @@ func (x *Label) String() string {
 func (*Label) ProtoMessage() {}
 
 func (x *Label) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[96]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7504,7 +7589,7 @@ func (x *Label) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Label.ProtoReflect.Descriptor instead.
 func (*Label) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{96}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Label) GetKind() string {
@@ -7591,6 +7676,20 @@ func (x *Label) GetArn() string {
 	return ""
 }
 
+func (x *Label) GetEndpoints() []string {
+	if x != nil {
+		return x.Endpoints
+	}
+	return nil
+}
+
+func (x *Label) GetHasPrivateDns() bool {
+	if x != nil {
+		return x.HasPrivateDns
+	}
+	return false
+}
+
 type ListWarningsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Whether to list the gaps too.
@@ -7601,7 +7700,7 @@ type ListWarningsRequest struct {
 
 func (x *ListWarningsRequest) Reset() {
 	*x = ListWarningsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7613,7 +7712,7 @@ func (x *ListWarningsRequest) String() string {
 func (*ListWarningsRequest) ProtoMessage() {}
 
 func (x *ListWarningsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[97]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7626,7 +7725,7 @@ func (x *ListWarningsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWarningsRequest.ProtoReflect.Descriptor instead.
 func (*ListWarningsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{97}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ListWarningsRequest) GetWithGaps() bool {
@@ -7649,7 +7748,7 @@ type ListWarningsResponse struct {
 
 func (x *ListWarningsResponse) Reset() {
 	*x = ListWarningsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7661,7 +7760,7 @@ func (x *ListWarningsResponse) String() string {
 func (*ListWarningsResponse) ProtoMessage() {}
 
 func (x *ListWarningsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[98]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7674,7 +7773,7 @@ func (x *ListWarningsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWarningsResponse.ProtoReflect.Descriptor instead.
 func (*ListWarningsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{98}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *ListWarningsResponse) GetWarnings() []*Warning {
@@ -7714,7 +7813,7 @@ type Warning struct {
 
 func (x *Warning) Reset() {
 	*x = Warning{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7726,7 +7825,7 @@ func (x *Warning) String() string {
 func (*Warning) ProtoMessage() {}
 
 func (x *Warning) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[99]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7739,7 +7838,7 @@ func (x *Warning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Warning.ProtoReflect.Descriptor instead.
 func (*Warning) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{99}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *Warning) GetKind() string {
@@ -7798,7 +7897,7 @@ type FollowDnsChangesRequest struct {
 
 func (x *FollowDnsChangesRequest) Reset() {
 	*x = FollowDnsChangesRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7810,7 +7909,7 @@ func (x *FollowDnsChangesRequest) String() string {
 func (*FollowDnsChangesRequest) ProtoMessage() {}
 
 func (x *FollowDnsChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[100]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7823,7 +7922,7 @@ func (x *FollowDnsChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowDnsChangesRequest.ProtoReflect.Descriptor instead.
 func (*FollowDnsChangesRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{100}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *FollowDnsChangesRequest) GetSubject() string {
@@ -7859,7 +7958,7 @@ type FollowDnsChangesResponse struct {
 
 func (x *FollowDnsChangesResponse) Reset() {
 	*x = FollowDnsChangesResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[101]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7871,7 +7970,7 @@ func (x *FollowDnsChangesResponse) String() string {
 func (*FollowDnsChangesResponse) ProtoMessage() {}
 
 func (x *FollowDnsChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[101]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7884,7 +7983,7 @@ func (x *FollowDnsChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowDnsChangesResponse.ProtoReflect.Descriptor instead.
 func (*FollowDnsChangesResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{101}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *FollowDnsChangesResponse) GetChanges() []*DnsChangeStatus {
@@ -7926,7 +8025,7 @@ type NameServerProgress struct {
 
 func (x *NameServerProgress) Reset() {
 	*x = NameServerProgress{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[102]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7938,7 +8037,7 @@ func (x *NameServerProgress) String() string {
 func (*NameServerProgress) ProtoMessage() {}
 
 func (x *NameServerProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[102]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7951,7 +8050,7 @@ func (x *NameServerProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameServerProgress.ProtoReflect.Descriptor instead.
 func (*NameServerProgress) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{102}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *NameServerProgress) GetId() string {
@@ -7976,7 +8075,7 @@ type ResetRequest struct {
 
 func (x *ResetRequest) Reset() {
 	*x = ResetRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[103]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7988,7 +8087,7 @@ func (x *ResetRequest) String() string {
 func (*ResetRequest) ProtoMessage() {}
 
 func (x *ResetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[103]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8001,7 +8100,7 @@ func (x *ResetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRequest.ProtoReflect.Descriptor instead.
 func (*ResetRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{103}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{105}
 }
 
 type ResetResponse struct {
@@ -8013,7 +8112,7 @@ type ResetResponse struct {
 
 func (x *ResetResponse) Reset() {
 	*x = ResetResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[104]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8025,7 +8124,7 @@ func (x *ResetResponse) String() string {
 func (*ResetResponse) ProtoMessage() {}
 
 func (x *ResetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[104]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8038,7 +8137,7 @@ func (x *ResetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetResponse.ProtoReflect.Descriptor instead.
 func (*ResetResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{104}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ResetResponse) GetIndex() uint64 {
@@ -8069,7 +8168,7 @@ type ListAuditEventsRequest struct {
 
 func (x *ListAuditEventsRequest) Reset() {
 	*x = ListAuditEventsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[105]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8081,7 +8180,7 @@ func (x *ListAuditEventsRequest) String() string {
 func (*ListAuditEventsRequest) ProtoMessage() {}
 
 func (x *ListAuditEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[105]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8094,7 +8193,7 @@ func (x *ListAuditEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditEventsRequest.ProtoReflect.Descriptor instead.
 func (*ListAuditEventsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{105}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ListAuditEventsRequest) GetAfter() string {
@@ -8152,7 +8251,7 @@ type ListAuditEventsResponse struct {
 
 func (x *ListAuditEventsResponse) Reset() {
 	*x = ListAuditEventsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[106]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8164,7 +8263,7 @@ func (x *ListAuditEventsResponse) String() string {
 func (*ListAuditEventsResponse) ProtoMessage() {}
 
 func (x *ListAuditEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[106]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8177,7 +8276,7 @@ func (x *ListAuditEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditEventsResponse.ProtoReflect.Descriptor instead.
 func (*ListAuditEventsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{106}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ListAuditEventsResponse) GetEvents() []*AuditEvent {
@@ -8224,7 +8323,7 @@ type AuditEvent struct {
 
 func (x *AuditEvent) Reset() {
 	*x = AuditEvent{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[107]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8236,7 +8335,7 @@ func (x *AuditEvent) String() string {
 func (*AuditEvent) ProtoMessage() {}
 
 func (x *AuditEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[107]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8249,7 +8348,7 @@ func (x *AuditEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEvent.ProtoReflect.Descriptor instead.
 func (*AuditEvent) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{107}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *AuditEvent) GetId() string {
@@ -8366,7 +8465,7 @@ type AuditChange struct {
 
 func (x *AuditChange) Reset() {
 	*x = AuditChange{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[108]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8378,7 +8477,7 @@ func (x *AuditChange) String() string {
 func (*AuditChange) ProtoMessage() {}
 
 func (x *AuditChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[108]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8391,7 +8490,7 @@ func (x *AuditChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditChange.ProtoReflect.Descriptor instead.
 func (*AuditChange) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{108}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *AuditChange) GetType() string {
@@ -8446,7 +8545,7 @@ type CreateAccountRequest struct {
 
 func (x *CreateAccountRequest) Reset() {
 	*x = CreateAccountRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[109]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8458,7 +8557,7 @@ func (x *CreateAccountRequest) String() string {
 func (*CreateAccountRequest) ProtoMessage() {}
 
 func (x *CreateAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[109]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8471,7 +8570,7 @@ func (x *CreateAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAccountRequest.ProtoReflect.Descriptor instead.
 func (*CreateAccountRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{109}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *CreateAccountRequest) GetId() string {
@@ -8499,7 +8598,7 @@ type CreateAccountResponse struct {
 
 func (x *CreateAccountResponse) Reset() {
 	*x = CreateAccountResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[110]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8511,7 +8610,7 @@ func (x *CreateAccountResponse) String() string {
 func (*CreateAccountResponse) ProtoMessage() {}
 
 func (x *CreateAccountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[110]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8524,7 +8623,7 @@ func (x *CreateAccountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAccountResponse.ProtoReflect.Descriptor instead.
 func (*CreateAccountResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{110}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *CreateAccountResponse) GetAccount() *Account {
@@ -8556,7 +8655,7 @@ type CreateConsoleLinkRequest struct {
 
 func (x *CreateConsoleLinkRequest) Reset() {
 	*x = CreateConsoleLinkRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[111]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8568,7 +8667,7 @@ func (x *CreateConsoleLinkRequest) String() string {
 func (*CreateConsoleLinkRequest) ProtoMessage() {}
 
 func (x *CreateConsoleLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[111]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8581,7 +8680,7 @@ func (x *CreateConsoleLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateConsoleLinkRequest.ProtoReflect.Descriptor instead.
 func (*CreateConsoleLinkRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{111}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{113}
 }
 
 type CreateConsoleLinkResponse struct {
@@ -8595,7 +8694,7 @@ type CreateConsoleLinkResponse struct {
 
 func (x *CreateConsoleLinkResponse) Reset() {
 	*x = CreateConsoleLinkResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[112]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8607,7 +8706,7 @@ func (x *CreateConsoleLinkResponse) String() string {
 func (*CreateConsoleLinkResponse) ProtoMessage() {}
 
 func (x *CreateConsoleLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[112]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8620,7 +8719,7 @@ func (x *CreateConsoleLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateConsoleLinkResponse.ProtoReflect.Descriptor instead.
 func (*CreateConsoleLinkResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{112}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *CreateConsoleLinkResponse) GetToken() string {
@@ -8646,7 +8745,7 @@ type UseConsoleLinkRequest struct {
 
 func (x *UseConsoleLinkRequest) Reset() {
 	*x = UseConsoleLinkRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[113]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8658,7 +8757,7 @@ func (x *UseConsoleLinkRequest) String() string {
 func (*UseConsoleLinkRequest) ProtoMessage() {}
 
 func (x *UseConsoleLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[113]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8671,7 +8770,7 @@ func (x *UseConsoleLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseConsoleLinkRequest.ProtoReflect.Descriptor instead.
 func (*UseConsoleLinkRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{113}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *UseConsoleLinkRequest) GetToken() string {
@@ -8689,7 +8788,7 @@ type UseConsoleLinkResponse struct {
 
 func (x *UseConsoleLinkResponse) Reset() {
 	*x = UseConsoleLinkResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[114]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8701,7 +8800,7 @@ func (x *UseConsoleLinkResponse) String() string {
 func (*UseConsoleLinkResponse) ProtoMessage() {}
 
 func (x *UseConsoleLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[114]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8714,7 +8813,7 @@ func (x *UseConsoleLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseConsoleLinkResponse.ProtoReflect.Descriptor instead.
 func (*UseConsoleLinkResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{114}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{116}
 }
 
 type ListAccountsRequest struct {
@@ -8725,7 +8824,7 @@ type ListAccountsRequest struct {
 
 func (x *ListAccountsRequest) Reset() {
 	*x = ListAccountsRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[115]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8737,7 +8836,7 @@ func (x *ListAccountsRequest) String() string {
 func (*ListAccountsRequest) ProtoMessage() {}
 
 func (x *ListAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[115]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8750,7 +8849,7 @@ func (x *ListAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ListAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{115}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{117}
 }
 
 type ListAccountsResponse struct {
@@ -8763,7 +8862,7 @@ type ListAccountsResponse struct {
 
 func (x *ListAccountsResponse) Reset() {
 	*x = ListAccountsResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[116]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8775,7 +8874,7 @@ func (x *ListAccountsResponse) String() string {
 func (*ListAccountsResponse) ProtoMessage() {}
 
 func (x *ListAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[116]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8788,7 +8887,7 @@ func (x *ListAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ListAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{116}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *ListAccountsResponse) GetAccounts() []*Account {
@@ -8815,7 +8914,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[117]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8827,7 +8926,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[117]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8840,7 +8939,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{117}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *Account) GetId() string {
@@ -8900,7 +8999,7 @@ type HashStateRequest struct {
 
 func (x *HashStateRequest) Reset() {
 	*x = HashStateRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[118]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8912,7 +9011,7 @@ func (x *HashStateRequest) String() string {
 func (*HashStateRequest) ProtoMessage() {}
 
 func (x *HashStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[118]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8925,7 +9024,7 @@ func (x *HashStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HashStateRequest.ProtoReflect.Descriptor instead.
 func (*HashStateRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{118}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{120}
 }
 
 type HashStateResponse struct {
@@ -8938,7 +9037,7 @@ type HashStateResponse struct {
 
 func (x *HashStateResponse) Reset() {
 	*x = HashStateResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[119]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8950,7 +9049,7 @@ func (x *HashStateResponse) String() string {
 func (*HashStateResponse) ProtoMessage() {}
 
 func (x *HashStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[119]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8963,7 +9062,7 @@ func (x *HashStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HashStateResponse.ProtoReflect.Descriptor instead.
 func (*HashStateResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{119}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *HashStateResponse) GetIndex() uint64 {
@@ -8988,7 +9087,7 @@ type SaveSnapshotRequest struct {
 
 func (x *SaveSnapshotRequest) Reset() {
 	*x = SaveSnapshotRequest{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[120]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9000,7 +9099,7 @@ func (x *SaveSnapshotRequest) String() string {
 func (*SaveSnapshotRequest) ProtoMessage() {}
 
 func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[120]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9013,7 +9112,7 @@ func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{120}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{122}
 }
 
 type SaveSnapshotResponse struct {
@@ -9025,7 +9124,7 @@ type SaveSnapshotResponse struct {
 
 func (x *SaveSnapshotResponse) Reset() {
 	*x = SaveSnapshotResponse{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[121]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9037,7 +9136,7 @@ func (x *SaveSnapshotResponse) String() string {
 func (*SaveSnapshotResponse) ProtoMessage() {}
 
 func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[121]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9050,7 +9149,7 @@ func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{121}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *SaveSnapshotResponse) GetData() []byte {
@@ -9073,7 +9172,7 @@ type UnservedBalancer struct {
 
 func (x *UnservedBalancer) Reset() {
 	*x = UnservedBalancer{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[122]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9085,7 +9184,7 @@ func (x *UnservedBalancer) String() string {
 func (*UnservedBalancer) ProtoMessage() {}
 
 func (x *UnservedBalancer) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[122]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9098,7 +9197,7 @@ func (x *UnservedBalancer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnservedBalancer.ProtoReflect.Descriptor instead.
 func (*UnservedBalancer) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{122}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *UnservedBalancer) GetArn() string {
@@ -9144,7 +9243,7 @@ type UnservedResources struct {
 
 func (x *UnservedResources) Reset() {
 	*x = UnservedResources{}
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[123]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9156,7 +9255,7 @@ func (x *UnservedResources) String() string {
 func (*UnservedResources) ProtoMessage() {}
 
 func (x *UnservedResources) ProtoReflect() protoreflect.Message {
-	mi := &file_postern_admin_v1_admin_proto_msgTypes[123]
+	mi := &file_postern_admin_v1_admin_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9169,7 +9268,7 @@ func (x *UnservedResources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnservedResources.ProtoReflect.Descriptor instead.
 func (*UnservedResources) Descriptor() ([]byte, []int) {
-	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{123}
+	return file_postern_admin_v1_admin_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *UnservedResources) GetNames() []string {
@@ -9419,7 +9518,9 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x11held_function_url\x18< \x01(\tR\x0fheldFunctionUrl\"f\n" +
 	"\x16UpdateSettingsResponse\x126\n" +
 	"\bsettings\x18\x01 \x01(\v2\x1a.postern.admin.v1.SettingsR\bsettings\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05index\"4\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\"\x17\n" +
+	"\x15RecoverTargetsRequest\"\x18\n" +
+	"\x16RecoverTargetsResponse\"4\n" +
 	"\x11AdvanceDnsRequest\x12\x1f\n" +
 	"\vduration_ms\x18\x01 \x01(\x03R\n" +
 	"durationMs\"U\n" +
@@ -9808,7 +9909,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x05Doubt\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12#\n" +
-	"\rneeds_cookies\x18\x03 \x01(\bR\fneedsCookies\"\x82\x04\n" +
+	"\rneeds_cookies\x18\x03 \x01(\bR\fneedsCookies\"\xa9\x04\n" +
 	"\x06Survey\x12@\n" +
 	"\fdependencies\x18\x01 \x03(\v2\x1c.postern.admin.v1.DependencyR\fdependencies\x12#\n" +
 	"\rclient_region\x18\x02 \x01(\tR\fclientRegion\x12\x1f\n" +
@@ -9823,7 +9924,8 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x12client_vpc_subnets\x18\t \x03(\v2 .postern.admin.v1.SurveyedSubnetR\x10clientVpcSubnets\x12\x1c\n" +
 	"\ttruncated\x18\n" +
 	" \x01(\bR\ttruncated\x120\n" +
-	"\x14longest_detection_ms\x18\v \x01(\x03R\x12longestDetectionMs\"4\n" +
+	"\x14longest_detection_ms\x18\v \x01(\x03R\x12longestDetectionMs\x12%\n" +
+	"\x0eabsent_targets\x18\f \x03(\tR\rabsentTargets\"4\n" +
 	"\x0eSurveyedSubnet\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04zone\x18\x02 \x01(\tR\x04zone\"\x8c\x03\n" +
@@ -9870,7 +9972,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x11ListLabelsRequest\x12%\n" +
 	"\x0ewith_unlabeled\x18\x01 \x01(\bR\rwithUnlabeled\"E\n" +
 	"\x12ListLabelsResponse\x12/\n" +
-	"\x06labels\x18\x01 \x03(\v2\x17.postern.admin.v1.LabelR\x06labels\"\x95\x02\n" +
+	"\x06labels\x18\x01 \x03(\v2\x17.postern.admin.v1.LabelR\x06labels\"\xdb\x02\n" +
 	"\x05Label\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x14\n" +
@@ -9885,7 +9987,9 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x04name\x18\n" +
 	" \x01(\tR\x04name\x12\x16\n" +
 	"\x06stages\x18\v \x03(\tR\x06stages\x12\x10\n" +
-	"\x03arn\x18\f \x01(\tR\x03arn\"2\n" +
+	"\x03arn\x18\f \x01(\tR\x03arn\x12\x1c\n" +
+	"\tendpoints\x18\r \x03(\tR\tendpoints\x12&\n" +
+	"\x0fhas_private_dns\x18\x0e \x01(\bR\rhasPrivateDns\"2\n" +
 	"\x13ListWarningsRequest\x12\x1b\n" +
 	"\twith_gaps\x18\x01 \x01(\bR\bwithGaps\"\x94\x01\n" +
 	"\x14ListWarningsResponse\x125\n" +
@@ -10023,7 +10127,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x11VERDICT_UNCHECKED\x10\x02\x12\x13\n" +
 	"\x0fVERDICT_PARTIAL\x10\x03\x12\x13\n" +
 	"\x0fVERDICT_STOPPED\x10\x04\x12\x13\n" +
-	"\x0fVERDICT_UNKNOWN\x10\x052\xc6&\n" +
+	"\x0fVERDICT_UNKNOWN\x10\x052\xab'\n" +
 	"\x05Admin\x12K\n" +
 	"\x06Status\x12\x1f.postern.admin.v1.StatusRequest\x1a .postern.admin.v1.StatusResponse\x12G\n" +
 	"\x04Wait\x12\x1d.postern.admin.v1.WaitRequest\x1a\x1e.postern.admin.v1.WaitResponse0\x01\x12T\n" +
@@ -10040,6 +10144,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\x0eUpdateSettings\x12'.postern.admin.v1.UpdateSettingsRequest\x1a(.postern.admin.v1.UpdateSettingsResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12_\n" +
 	"\n" +
 	"AdvanceDns\x12#.postern.admin.v1.AdvanceDnsRequest\x1a$.postern.admin.v1.AdvanceDnsResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12c\n" +
+	"\x0eRecoverTargets\x12'.postern.admin.v1.RecoverTargetsRequest\x1a(.postern.admin.v1.RecoverTargetsResponse\x12c\n" +
 	"\x0eListDnsChanges\x12'.postern.admin.v1.ListDnsChangesRequest\x1a(.postern.admin.v1.ListDnsChangesResponse\x12b\n" +
 	"\vSetDnsFault\x12$.postern.admin.v1.SetDnsFaultRequest\x1a%.postern.admin.v1.SetDnsFaultResponse\"\x06\xa2\xbb\x18\x02\x10\x01\x12`\n" +
 	"\rListDnsFaults\x12&.postern.admin.v1.ListDnsFaultsRequest\x1a'.postern.admin.v1.ListDnsFaultsResponse\x12k\n" +
@@ -10095,7 +10200,7 @@ func file_postern_admin_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_postern_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_postern_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 144)
+var file_postern_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 146)
 var file_postern_admin_v1_admin_proto_goTypes = []any{
 	(DependencyKind)(0),                   // 0: postern.admin.v1.DependencyKind
 	(Verdict)(0),                          // 1: postern.admin.v1.Verdict
@@ -10132,165 +10237,167 @@ var file_postern_admin_v1_admin_proto_goTypes = []any{
 	(*GetSettingsResponse)(nil),           // 32: postern.admin.v1.GetSettingsResponse
 	(*UpdateSettingsRequest)(nil),         // 33: postern.admin.v1.UpdateSettingsRequest
 	(*UpdateSettingsResponse)(nil),        // 34: postern.admin.v1.UpdateSettingsResponse
-	(*AdvanceDnsRequest)(nil),             // 35: postern.admin.v1.AdvanceDnsRequest
-	(*AdvanceDnsResponse)(nil),            // 36: postern.admin.v1.AdvanceDnsResponse
-	(*ListDnsChangesRequest)(nil),         // 37: postern.admin.v1.ListDnsChangesRequest
-	(*DnsChangeStatus)(nil),               // 38: postern.admin.v1.DnsChangeStatus
-	(*AuthorityInstant)(nil),              // 39: postern.admin.v1.AuthorityInstant
-	(*ListDnsChangesResponse)(nil),        // 40: postern.admin.v1.ListDnsChangesResponse
-	(*DnsFault)(nil),                      // 41: postern.admin.v1.DnsFault
-	(*SetDnsFaultRequest)(nil),            // 42: postern.admin.v1.SetDnsFaultRequest
-	(*SetDnsFaultResponse)(nil),           // 43: postern.admin.v1.SetDnsFaultResponse
-	(*ListDnsFaultsRequest)(nil),          // 44: postern.admin.v1.ListDnsFaultsRequest
-	(*ListDnsFaultsResponse)(nil),         // 45: postern.admin.v1.ListDnsFaultsResponse
-	(*Impact)(nil),                        // 46: postern.admin.v1.Impact
-	(*ClearDnsFaultsRequest)(nil),         // 47: postern.admin.v1.ClearDnsFaultsRequest
-	(*ClearDnsFaultsResponse)(nil),        // 48: postern.admin.v1.ClearDnsFaultsResponse
-	(*EnsureClientRequest)(nil),           // 49: postern.admin.v1.EnsureClientRequest
-	(*EnsureClientResponse)(nil),          // 50: postern.admin.v1.EnsureClientResponse
-	(*StandbyClient)(nil),                 // 51: postern.admin.v1.StandbyClient
-	(*RealNetwork)(nil),                   // 52: postern.admin.v1.RealNetwork
-	(*EnsureFunctionSessionRequest)(nil),  // 53: postern.admin.v1.EnsureFunctionSessionRequest
-	(*EnsureFunctionSessionResponse)(nil), // 54: postern.admin.v1.EnsureFunctionSessionResponse
-	(*RouteFunctionCallRequest)(nil),      // 55: postern.admin.v1.RouteFunctionCallRequest
-	(*RouteFunctionCallResponse)(nil),     // 56: postern.admin.v1.RouteFunctionCallResponse
-	(*CreateInstanceSessionRequest)(nil),  // 57: postern.admin.v1.CreateInstanceSessionRequest
-	(*CreateInstanceSessionResponse)(nil), // 58: postern.admin.v1.CreateInstanceSessionResponse
-	(*AddressMapping)(nil),                // 59: postern.admin.v1.AddressMapping
-	(*KeepServerRequest)(nil),             // 60: postern.admin.v1.KeepServerRequest
-	(*KeepServerResponse)(nil),            // 61: postern.admin.v1.KeepServerResponse
-	(*ClientDecision)(nil),                // 62: postern.admin.v1.ClientDecision
-	(*RemoteClient)(nil),                  // 63: postern.admin.v1.RemoteClient
-	(*Ingress)(nil),                       // 64: postern.admin.v1.Ingress
-	(*RemoveServerRequest)(nil),           // 65: postern.admin.v1.RemoveServerRequest
-	(*RemoveServerResponse)(nil),          // 66: postern.admin.v1.RemoveServerResponse
-	(*ListServersRequest)(nil),            // 67: postern.admin.v1.ListServersRequest
-	(*ListServersResponse)(nil),           // 68: postern.admin.v1.ListServersResponse
-	(*ExplainDecisionRequest)(nil),        // 69: postern.admin.v1.ExplainDecisionRequest
-	(*ExplainDecisionResponse)(nil),       // 70: postern.admin.v1.ExplainDecisionResponse
-	(*ListDecisionsRequest)(nil),          // 71: postern.admin.v1.ListDecisionsRequest
-	(*ListDecisionsResponse)(nil),         // 72: postern.admin.v1.ListDecisionsResponse
-	(*TryPolicyRequest)(nil),              // 73: postern.admin.v1.TryPolicyRequest
-	(*TryPolicyResponse)(nil),             // 74: postern.admin.v1.TryPolicyResponse
-	(*GetCanaryCountsRequest)(nil),        // 75: postern.admin.v1.GetCanaryCountsRequest
-	(*AccessComparison)(nil),              // 76: postern.admin.v1.AccessComparison
-	(*GetCanaryCountsResponse)(nil),       // 77: postern.admin.v1.GetCanaryCountsResponse
-	(*ReadRequestsRequest)(nil),           // 78: postern.admin.v1.ReadRequestsRequest
-	(*ReadRequestsResponse)(nil),          // 79: postern.admin.v1.ReadRequestsResponse
-	(*ServedRequest)(nil),                 // 80: postern.admin.v1.ServedRequest
-	(*GetTrafficRequest)(nil),             // 81: postern.admin.v1.GetTrafficRequest
-	(*GetTrafficResponse)(nil),            // 82: postern.admin.v1.GetTrafficResponse
-	(*ReadLogsRequest)(nil),               // 83: postern.admin.v1.ReadLogsRequest
-	(*ReadLogsResponse)(nil),              // 84: postern.admin.v1.ReadLogsResponse
-	(*ExplainNameRequest)(nil),            // 85: postern.admin.v1.ExplainNameRequest
-	(*ExplainNameResponse)(nil),           // 86: postern.admin.v1.ExplainNameResponse
-	(*NameServer)(nil),                    // 87: postern.admin.v1.NameServer
-	(*ExplainConnectionRequest)(nil),      // 88: postern.admin.v1.ExplainConnectionRequest
-	(*ExplainConnectionResponse)(nil),     // 89: postern.admin.v1.ExplainConnectionResponse
-	(*Doubt)(nil),                         // 90: postern.admin.v1.Doubt
-	(*Survey)(nil),                        // 91: postern.admin.v1.Survey
-	(*SurveyedSubnet)(nil),                // 92: postern.admin.v1.SurveyedSubnet
-	(*Dependency)(nil),                    // 93: postern.admin.v1.Dependency
-	(*ConnectionPath)(nil),                // 94: postern.admin.v1.ConnectionPath
-	(*Hop)(nil),                           // 95: postern.admin.v1.Hop
-	(*ListLabelsRequest)(nil),             // 96: postern.admin.v1.ListLabelsRequest
-	(*ListLabelsResponse)(nil),            // 97: postern.admin.v1.ListLabelsResponse
-	(*Label)(nil),                         // 98: postern.admin.v1.Label
-	(*ListWarningsRequest)(nil),           // 99: postern.admin.v1.ListWarningsRequest
-	(*ListWarningsResponse)(nil),          // 100: postern.admin.v1.ListWarningsResponse
-	(*Warning)(nil),                       // 101: postern.admin.v1.Warning
-	(*FollowDnsChangesRequest)(nil),       // 102: postern.admin.v1.FollowDnsChangesRequest
-	(*FollowDnsChangesResponse)(nil),      // 103: postern.admin.v1.FollowDnsChangesResponse
-	(*NameServerProgress)(nil),            // 104: postern.admin.v1.NameServerProgress
-	(*ResetRequest)(nil),                  // 105: postern.admin.v1.ResetRequest
-	(*ResetResponse)(nil),                 // 106: postern.admin.v1.ResetResponse
-	(*ListAuditEventsRequest)(nil),        // 107: postern.admin.v1.ListAuditEventsRequest
-	(*ListAuditEventsResponse)(nil),       // 108: postern.admin.v1.ListAuditEventsResponse
-	(*AuditEvent)(nil),                    // 109: postern.admin.v1.AuditEvent
-	(*AuditChange)(nil),                   // 110: postern.admin.v1.AuditChange
-	(*CreateAccountRequest)(nil),          // 111: postern.admin.v1.CreateAccountRequest
-	(*CreateAccountResponse)(nil),         // 112: postern.admin.v1.CreateAccountResponse
-	(*CreateConsoleLinkRequest)(nil),      // 113: postern.admin.v1.CreateConsoleLinkRequest
-	(*CreateConsoleLinkResponse)(nil),     // 114: postern.admin.v1.CreateConsoleLinkResponse
-	(*UseConsoleLinkRequest)(nil),         // 115: postern.admin.v1.UseConsoleLinkRequest
-	(*UseConsoleLinkResponse)(nil),        // 116: postern.admin.v1.UseConsoleLinkResponse
-	(*ListAccountsRequest)(nil),           // 117: postern.admin.v1.ListAccountsRequest
-	(*ListAccountsResponse)(nil),          // 118: postern.admin.v1.ListAccountsResponse
-	(*Account)(nil),                       // 119: postern.admin.v1.Account
-	(*HashStateRequest)(nil),              // 120: postern.admin.v1.HashStateRequest
-	(*HashStateResponse)(nil),             // 121: postern.admin.v1.HashStateResponse
-	(*SaveSnapshotRequest)(nil),           // 122: postern.admin.v1.SaveSnapshotRequest
-	(*SaveSnapshotResponse)(nil),          // 123: postern.admin.v1.SaveSnapshotResponse
-	(*UnservedBalancer)(nil),              // 124: postern.admin.v1.UnservedBalancer
-	(*UnservedResources)(nil),             // 125: postern.admin.v1.UnservedResources
-	nil,                                   // 126: postern.admin.v1.Settings.FunctionsEntry
-	nil,                                   // 127: postern.admin.v1.Settings.IssuersEntry
-	nil,                                   // 128: postern.admin.v1.Settings.LoadBalancersEntry
-	nil,                                   // 129: postern.admin.v1.Settings.OrganizationsEntry
-	nil,                                   // 130: postern.admin.v1.DnsFault.HitsByProcessEntry
-	nil,                                   // 131: postern.admin.v1.ListDnsFaultsResponse.AffectedCallsEntry
-	nil,                                   // 132: postern.admin.v1.EnsureClientResponse.InboundResolversEntry
-	nil,                                   // 133: postern.admin.v1.RealNetwork.EndpointPortsEntry
-	nil,                                   // 134: postern.admin.v1.KeepServerRequest.NewHitsEntry
-	nil,                                   // 135: postern.admin.v1.ListDecisionsResponse.UnreachedEntry
-	nil,                                   // 136: postern.admin.v1.TryPolicyResponse.UnreachedEntry
-	nil,                                   // 137: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
-	nil,                                   // 138: postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
-	nil,                                   // 139: postern.admin.v1.GetTrafficResponse.UnreachedEntry
-	nil,                                   // 140: postern.admin.v1.ReadLogsResponse.PagesEntry
-	nil,                                   // 141: postern.admin.v1.ReadLogsResponse.UnreachedEntry
-	nil,                                   // 142: postern.admin.v1.ExplainNameResponse.UnreachedEntry
-	nil,                                   // 143: postern.admin.v1.ExplainConnectionRequest.HeadersEntry
-	nil,                                   // 144: postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
-	nil,                                   // 145: postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
-	(*v1.RefusedProcess)(nil),             // 146: postern.sync.v1.RefusedProcess
-	(*v1.Certificate)(nil),                // 147: postern.sync.v1.Certificate
-	(*v11.DnsProfile)(nil),                // 148: postern.state.v1.DnsProfile
-	(*v12.Hits)(nil),                      // 149: postern.outage.v1.Hits
-	(*v11.Server)(nil),                    // 150: postern.state.v1.Server
-	(*v11.BalancerSocket)(nil),            // 151: postern.state.v1.BalancerSocket
-	(*v11.ServerPort)(nil),                // 152: postern.state.v1.ServerPort
-	(*v12.Outage)(nil),                    // 153: postern.outage.v1.Outage
-	(*v13.Decision)(nil),                  // 154: postern.edge.v1.Decision
-	(*v13.DecisionQuery)(nil),             // 155: postern.edge.v1.DecisionQuery
-	(*v13.PolicyTrial)(nil),               // 156: postern.edge.v1.PolicyTrial
-	(*v13.TrialResult)(nil),               // 157: postern.edge.v1.TrialResult
-	(*v13.CanaryQuery)(nil),               // 158: postern.edge.v1.CanaryQuery
-	(*v13.CacheCheck)(nil),                // 159: postern.edge.v1.CacheCheck
-	(*v13.Traffic)(nil),                   // 160: postern.edge.v1.Traffic
-	(*v13.LogQuery)(nil),                  // 161: postern.edge.v1.LogQuery
-	(*v14.Question)(nil),                  // 162: postern.dns.v1.Question
-	(*v14.Explanation)(nil),               // 163: postern.dns.v1.Explanation
-	(*v14.Routing)(nil),                   // 164: postern.dns.v1.Routing
-	(v15.Reason)(0),                       // 165: postern.hop.v1.Reason
-	(*v14.Progress)(nil),                  // 166: postern.dns.v1.Progress
-	(*v13.CanaryCounts)(nil),              // 167: postern.edge.v1.CanaryCounts
-	(*v13.LogPage)(nil),                   // 168: postern.edge.v1.LogPage
-	(*ListFlowsRequest)(nil),              // 169: postern.admin.v1.ListFlowsRequest
-	(*ReportFlowsRequest)(nil),            // 170: postern.admin.v1.ReportFlowsRequest
-	(*CheckFlowsRequest)(nil),             // 171: postern.admin.v1.CheckFlowsRequest
-	(*WatchOutagesRequest)(nil),           // 172: postern.admin.v1.WatchOutagesRequest
-	(*CheckRequest)(nil),                  // 173: postern.admin.v1.CheckRequest
-	(*LoadExistingRequest)(nil),           // 174: postern.admin.v1.LoadExistingRequest
-	(*ListFlowsResponse)(nil),             // 175: postern.admin.v1.ListFlowsResponse
-	(*ReportFlowsResponse)(nil),           // 176: postern.admin.v1.ReportFlowsResponse
-	(*CheckFlowsResponse)(nil),            // 177: postern.admin.v1.CheckFlowsResponse
-	(*WatchOutagesResponse)(nil),          // 178: postern.admin.v1.WatchOutagesResponse
-	(*CheckResponse)(nil),                 // 179: postern.admin.v1.CheckResponse
-	(*LoadExistingResponse)(nil),          // 180: postern.admin.v1.LoadExistingResponse
+	(*RecoverTargetsRequest)(nil),         // 35: postern.admin.v1.RecoverTargetsRequest
+	(*RecoverTargetsResponse)(nil),        // 36: postern.admin.v1.RecoverTargetsResponse
+	(*AdvanceDnsRequest)(nil),             // 37: postern.admin.v1.AdvanceDnsRequest
+	(*AdvanceDnsResponse)(nil),            // 38: postern.admin.v1.AdvanceDnsResponse
+	(*ListDnsChangesRequest)(nil),         // 39: postern.admin.v1.ListDnsChangesRequest
+	(*DnsChangeStatus)(nil),               // 40: postern.admin.v1.DnsChangeStatus
+	(*AuthorityInstant)(nil),              // 41: postern.admin.v1.AuthorityInstant
+	(*ListDnsChangesResponse)(nil),        // 42: postern.admin.v1.ListDnsChangesResponse
+	(*DnsFault)(nil),                      // 43: postern.admin.v1.DnsFault
+	(*SetDnsFaultRequest)(nil),            // 44: postern.admin.v1.SetDnsFaultRequest
+	(*SetDnsFaultResponse)(nil),           // 45: postern.admin.v1.SetDnsFaultResponse
+	(*ListDnsFaultsRequest)(nil),          // 46: postern.admin.v1.ListDnsFaultsRequest
+	(*ListDnsFaultsResponse)(nil),         // 47: postern.admin.v1.ListDnsFaultsResponse
+	(*Impact)(nil),                        // 48: postern.admin.v1.Impact
+	(*ClearDnsFaultsRequest)(nil),         // 49: postern.admin.v1.ClearDnsFaultsRequest
+	(*ClearDnsFaultsResponse)(nil),        // 50: postern.admin.v1.ClearDnsFaultsResponse
+	(*EnsureClientRequest)(nil),           // 51: postern.admin.v1.EnsureClientRequest
+	(*EnsureClientResponse)(nil),          // 52: postern.admin.v1.EnsureClientResponse
+	(*StandbyClient)(nil),                 // 53: postern.admin.v1.StandbyClient
+	(*RealNetwork)(nil),                   // 54: postern.admin.v1.RealNetwork
+	(*EnsureFunctionSessionRequest)(nil),  // 55: postern.admin.v1.EnsureFunctionSessionRequest
+	(*EnsureFunctionSessionResponse)(nil), // 56: postern.admin.v1.EnsureFunctionSessionResponse
+	(*RouteFunctionCallRequest)(nil),      // 57: postern.admin.v1.RouteFunctionCallRequest
+	(*RouteFunctionCallResponse)(nil),     // 58: postern.admin.v1.RouteFunctionCallResponse
+	(*CreateInstanceSessionRequest)(nil),  // 59: postern.admin.v1.CreateInstanceSessionRequest
+	(*CreateInstanceSessionResponse)(nil), // 60: postern.admin.v1.CreateInstanceSessionResponse
+	(*AddressMapping)(nil),                // 61: postern.admin.v1.AddressMapping
+	(*KeepServerRequest)(nil),             // 62: postern.admin.v1.KeepServerRequest
+	(*KeepServerResponse)(nil),            // 63: postern.admin.v1.KeepServerResponse
+	(*ClientDecision)(nil),                // 64: postern.admin.v1.ClientDecision
+	(*RemoteClient)(nil),                  // 65: postern.admin.v1.RemoteClient
+	(*Ingress)(nil),                       // 66: postern.admin.v1.Ingress
+	(*RemoveServerRequest)(nil),           // 67: postern.admin.v1.RemoveServerRequest
+	(*RemoveServerResponse)(nil),          // 68: postern.admin.v1.RemoveServerResponse
+	(*ListServersRequest)(nil),            // 69: postern.admin.v1.ListServersRequest
+	(*ListServersResponse)(nil),           // 70: postern.admin.v1.ListServersResponse
+	(*ExplainDecisionRequest)(nil),        // 71: postern.admin.v1.ExplainDecisionRequest
+	(*ExplainDecisionResponse)(nil),       // 72: postern.admin.v1.ExplainDecisionResponse
+	(*ListDecisionsRequest)(nil),          // 73: postern.admin.v1.ListDecisionsRequest
+	(*ListDecisionsResponse)(nil),         // 74: postern.admin.v1.ListDecisionsResponse
+	(*TryPolicyRequest)(nil),              // 75: postern.admin.v1.TryPolicyRequest
+	(*TryPolicyResponse)(nil),             // 76: postern.admin.v1.TryPolicyResponse
+	(*GetCanaryCountsRequest)(nil),        // 77: postern.admin.v1.GetCanaryCountsRequest
+	(*AccessComparison)(nil),              // 78: postern.admin.v1.AccessComparison
+	(*GetCanaryCountsResponse)(nil),       // 79: postern.admin.v1.GetCanaryCountsResponse
+	(*ReadRequestsRequest)(nil),           // 80: postern.admin.v1.ReadRequestsRequest
+	(*ReadRequestsResponse)(nil),          // 81: postern.admin.v1.ReadRequestsResponse
+	(*ServedRequest)(nil),                 // 82: postern.admin.v1.ServedRequest
+	(*GetTrafficRequest)(nil),             // 83: postern.admin.v1.GetTrafficRequest
+	(*GetTrafficResponse)(nil),            // 84: postern.admin.v1.GetTrafficResponse
+	(*ReadLogsRequest)(nil),               // 85: postern.admin.v1.ReadLogsRequest
+	(*ReadLogsResponse)(nil),              // 86: postern.admin.v1.ReadLogsResponse
+	(*ExplainNameRequest)(nil),            // 87: postern.admin.v1.ExplainNameRequest
+	(*ExplainNameResponse)(nil),           // 88: postern.admin.v1.ExplainNameResponse
+	(*NameServer)(nil),                    // 89: postern.admin.v1.NameServer
+	(*ExplainConnectionRequest)(nil),      // 90: postern.admin.v1.ExplainConnectionRequest
+	(*ExplainConnectionResponse)(nil),     // 91: postern.admin.v1.ExplainConnectionResponse
+	(*Doubt)(nil),                         // 92: postern.admin.v1.Doubt
+	(*Survey)(nil),                        // 93: postern.admin.v1.Survey
+	(*SurveyedSubnet)(nil),                // 94: postern.admin.v1.SurveyedSubnet
+	(*Dependency)(nil),                    // 95: postern.admin.v1.Dependency
+	(*ConnectionPath)(nil),                // 96: postern.admin.v1.ConnectionPath
+	(*Hop)(nil),                           // 97: postern.admin.v1.Hop
+	(*ListLabelsRequest)(nil),             // 98: postern.admin.v1.ListLabelsRequest
+	(*ListLabelsResponse)(nil),            // 99: postern.admin.v1.ListLabelsResponse
+	(*Label)(nil),                         // 100: postern.admin.v1.Label
+	(*ListWarningsRequest)(nil),           // 101: postern.admin.v1.ListWarningsRequest
+	(*ListWarningsResponse)(nil),          // 102: postern.admin.v1.ListWarningsResponse
+	(*Warning)(nil),                       // 103: postern.admin.v1.Warning
+	(*FollowDnsChangesRequest)(nil),       // 104: postern.admin.v1.FollowDnsChangesRequest
+	(*FollowDnsChangesResponse)(nil),      // 105: postern.admin.v1.FollowDnsChangesResponse
+	(*NameServerProgress)(nil),            // 106: postern.admin.v1.NameServerProgress
+	(*ResetRequest)(nil),                  // 107: postern.admin.v1.ResetRequest
+	(*ResetResponse)(nil),                 // 108: postern.admin.v1.ResetResponse
+	(*ListAuditEventsRequest)(nil),        // 109: postern.admin.v1.ListAuditEventsRequest
+	(*ListAuditEventsResponse)(nil),       // 110: postern.admin.v1.ListAuditEventsResponse
+	(*AuditEvent)(nil),                    // 111: postern.admin.v1.AuditEvent
+	(*AuditChange)(nil),                   // 112: postern.admin.v1.AuditChange
+	(*CreateAccountRequest)(nil),          // 113: postern.admin.v1.CreateAccountRequest
+	(*CreateAccountResponse)(nil),         // 114: postern.admin.v1.CreateAccountResponse
+	(*CreateConsoleLinkRequest)(nil),      // 115: postern.admin.v1.CreateConsoleLinkRequest
+	(*CreateConsoleLinkResponse)(nil),     // 116: postern.admin.v1.CreateConsoleLinkResponse
+	(*UseConsoleLinkRequest)(nil),         // 117: postern.admin.v1.UseConsoleLinkRequest
+	(*UseConsoleLinkResponse)(nil),        // 118: postern.admin.v1.UseConsoleLinkResponse
+	(*ListAccountsRequest)(nil),           // 119: postern.admin.v1.ListAccountsRequest
+	(*ListAccountsResponse)(nil),          // 120: postern.admin.v1.ListAccountsResponse
+	(*Account)(nil),                       // 121: postern.admin.v1.Account
+	(*HashStateRequest)(nil),              // 122: postern.admin.v1.HashStateRequest
+	(*HashStateResponse)(nil),             // 123: postern.admin.v1.HashStateResponse
+	(*SaveSnapshotRequest)(nil),           // 124: postern.admin.v1.SaveSnapshotRequest
+	(*SaveSnapshotResponse)(nil),          // 125: postern.admin.v1.SaveSnapshotResponse
+	(*UnservedBalancer)(nil),              // 126: postern.admin.v1.UnservedBalancer
+	(*UnservedResources)(nil),             // 127: postern.admin.v1.UnservedResources
+	nil,                                   // 128: postern.admin.v1.Settings.FunctionsEntry
+	nil,                                   // 129: postern.admin.v1.Settings.IssuersEntry
+	nil,                                   // 130: postern.admin.v1.Settings.LoadBalancersEntry
+	nil,                                   // 131: postern.admin.v1.Settings.OrganizationsEntry
+	nil,                                   // 132: postern.admin.v1.DnsFault.HitsByProcessEntry
+	nil,                                   // 133: postern.admin.v1.ListDnsFaultsResponse.AffectedCallsEntry
+	nil,                                   // 134: postern.admin.v1.EnsureClientResponse.InboundResolversEntry
+	nil,                                   // 135: postern.admin.v1.RealNetwork.EndpointPortsEntry
+	nil,                                   // 136: postern.admin.v1.KeepServerRequest.NewHitsEntry
+	nil,                                   // 137: postern.admin.v1.ListDecisionsResponse.UnreachedEntry
+	nil,                                   // 138: postern.admin.v1.TryPolicyResponse.UnreachedEntry
+	nil,                                   // 139: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
+	nil,                                   // 140: postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
+	nil,                                   // 141: postern.admin.v1.GetTrafficResponse.UnreachedEntry
+	nil,                                   // 142: postern.admin.v1.ReadLogsResponse.PagesEntry
+	nil,                                   // 143: postern.admin.v1.ReadLogsResponse.UnreachedEntry
+	nil,                                   // 144: postern.admin.v1.ExplainNameResponse.UnreachedEntry
+	nil,                                   // 145: postern.admin.v1.ExplainConnectionRequest.HeadersEntry
+	nil,                                   // 146: postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
+	nil,                                   // 147: postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	(*v1.RefusedProcess)(nil),             // 148: postern.sync.v1.RefusedProcess
+	(*v1.Certificate)(nil),                // 149: postern.sync.v1.Certificate
+	(*v11.DnsProfile)(nil),                // 150: postern.state.v1.DnsProfile
+	(*v12.Hits)(nil),                      // 151: postern.outage.v1.Hits
+	(*v11.Server)(nil),                    // 152: postern.state.v1.Server
+	(*v11.BalancerSocket)(nil),            // 153: postern.state.v1.BalancerSocket
+	(*v11.ServerPort)(nil),                // 154: postern.state.v1.ServerPort
+	(*v12.Outage)(nil),                    // 155: postern.outage.v1.Outage
+	(*v13.Decision)(nil),                  // 156: postern.edge.v1.Decision
+	(*v13.DecisionQuery)(nil),             // 157: postern.edge.v1.DecisionQuery
+	(*v13.PolicyTrial)(nil),               // 158: postern.edge.v1.PolicyTrial
+	(*v13.TrialResult)(nil),               // 159: postern.edge.v1.TrialResult
+	(*v13.CanaryQuery)(nil),               // 160: postern.edge.v1.CanaryQuery
+	(*v13.CacheCheck)(nil),                // 161: postern.edge.v1.CacheCheck
+	(*v13.Traffic)(nil),                   // 162: postern.edge.v1.Traffic
+	(*v13.LogQuery)(nil),                  // 163: postern.edge.v1.LogQuery
+	(*v14.Question)(nil),                  // 164: postern.dns.v1.Question
+	(*v14.Explanation)(nil),               // 165: postern.dns.v1.Explanation
+	(*v14.Routing)(nil),                   // 166: postern.dns.v1.Routing
+	(v15.Reason)(0),                       // 167: postern.hop.v1.Reason
+	(*v14.Progress)(nil),                  // 168: postern.dns.v1.Progress
+	(*v13.CanaryCounts)(nil),              // 169: postern.edge.v1.CanaryCounts
+	(*v13.LogPage)(nil),                   // 170: postern.edge.v1.LogPage
+	(*ListFlowsRequest)(nil),              // 171: postern.admin.v1.ListFlowsRequest
+	(*ReportFlowsRequest)(nil),            // 172: postern.admin.v1.ReportFlowsRequest
+	(*CheckFlowsRequest)(nil),             // 173: postern.admin.v1.CheckFlowsRequest
+	(*WatchOutagesRequest)(nil),           // 174: postern.admin.v1.WatchOutagesRequest
+	(*CheckRequest)(nil),                  // 175: postern.admin.v1.CheckRequest
+	(*LoadExistingRequest)(nil),           // 176: postern.admin.v1.LoadExistingRequest
+	(*ListFlowsResponse)(nil),             // 177: postern.admin.v1.ListFlowsResponse
+	(*ReportFlowsResponse)(nil),           // 178: postern.admin.v1.ReportFlowsResponse
+	(*CheckFlowsResponse)(nil),            // 179: postern.admin.v1.CheckFlowsResponse
+	(*WatchOutagesResponse)(nil),          // 180: postern.admin.v1.WatchOutagesResponse
+	(*CheckResponse)(nil),                 // 181: postern.admin.v1.CheckResponse
+	(*LoadExistingResponse)(nil),          // 182: postern.admin.v1.LoadExistingResponse
 }
 var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	8,   // 0: postern.admin.v1.Node.last_known:type_name -> postern.admin.v1.LastKnown
 	5,   // 1: postern.admin.v1.Place.rejections:type_name -> postern.admin.v1.Rejection
-	146, // 2: postern.admin.v1.Place.refusal:type_name -> postern.sync.v1.RefusedProcess
+	148, // 2: postern.admin.v1.Place.refusal:type_name -> postern.sync.v1.RefusedProcess
 	8,   // 3: postern.admin.v1.Place.last_known:type_name -> postern.admin.v1.LastKnown
-	41,  // 4: postern.admin.v1.DnsStatus.faults:type_name -> postern.admin.v1.DnsFault
+	43,  // 4: postern.admin.v1.DnsStatus.faults:type_name -> postern.admin.v1.DnsFault
 	3,   // 5: postern.admin.v1.StatusResponse.nodes:type_name -> postern.admin.v1.Node
 	4,   // 6: postern.admin.v1.StatusResponse.places:type_name -> postern.admin.v1.Place
 	6,   // 7: postern.admin.v1.StatusResponse.dns:type_name -> postern.admin.v1.DnsStatus
-	124, // 8: postern.admin.v1.StatusResponse.unserved_balancers:type_name -> postern.admin.v1.UnservedBalancer
-	125, // 9: postern.admin.v1.StatusResponse.unserved:type_name -> postern.admin.v1.UnservedResources
-	146, // 10: postern.admin.v1.StatusResponse.refused:type_name -> postern.sync.v1.RefusedProcess
+	126, // 8: postern.admin.v1.StatusResponse.unserved_balancers:type_name -> postern.admin.v1.UnservedBalancer
+	127, // 9: postern.admin.v1.StatusResponse.unserved:type_name -> postern.admin.v1.UnservedResources
+	148, // 10: postern.admin.v1.StatusResponse.refused:type_name -> postern.sync.v1.RefusedProcess
 	4,   // 11: postern.admin.v1.WaitResponse.blocking:type_name -> postern.admin.v1.Place
 	4,   // 12: postern.admin.v1.WaitResponse.degraded:type_name -> postern.admin.v1.Place
 	11,  // 13: postern.admin.v1.WaitResponse.pending:type_name -> postern.admin.v1.PendingEffect
@@ -10298,95 +10405,95 @@ var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	3,   // 15: postern.admin.v1.ListPeersResponse.nodes:type_name -> postern.admin.v1.Node
 	20,  // 16: postern.admin.v1.RegisterPlacesRequest.places:type_name -> postern.admin.v1.PlaceRegistration
 	29,  // 17: postern.admin.v1.ListCertificatesResponse.holders:type_name -> postern.admin.v1.HeldCertificates
-	147, // 18: postern.admin.v1.HeldCertificates.certificates:type_name -> postern.sync.v1.Certificate
-	148, // 19: postern.admin.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
-	126, // 20: postern.admin.v1.Settings.functions:type_name -> postern.admin.v1.Settings.FunctionsEntry
-	127, // 21: postern.admin.v1.Settings.issuers:type_name -> postern.admin.v1.Settings.IssuersEntry
-	128, // 22: postern.admin.v1.Settings.load_balancers:type_name -> postern.admin.v1.Settings.LoadBalancersEntry
-	129, // 23: postern.admin.v1.Settings.organizations:type_name -> postern.admin.v1.Settings.OrganizationsEntry
+	149, // 18: postern.admin.v1.HeldCertificates.certificates:type_name -> postern.sync.v1.Certificate
+	150, // 19: postern.admin.v1.Settings.custom_dns_profile:type_name -> postern.state.v1.DnsProfile
+	128, // 20: postern.admin.v1.Settings.functions:type_name -> postern.admin.v1.Settings.FunctionsEntry
+	129, // 21: postern.admin.v1.Settings.issuers:type_name -> postern.admin.v1.Settings.IssuersEntry
+	130, // 22: postern.admin.v1.Settings.load_balancers:type_name -> postern.admin.v1.Settings.LoadBalancersEntry
+	131, // 23: postern.admin.v1.Settings.organizations:type_name -> postern.admin.v1.Settings.OrganizationsEntry
 	30,  // 24: postern.admin.v1.GetSettingsResponse.settings:type_name -> postern.admin.v1.Settings
 	30,  // 25: postern.admin.v1.UpdateSettingsRequest.settings:type_name -> postern.admin.v1.Settings
 	30,  // 26: postern.admin.v1.UpdateSettingsResponse.settings:type_name -> postern.admin.v1.Settings
-	39,  // 27: postern.admin.v1.DnsChangeStatus.instants:type_name -> postern.admin.v1.AuthorityInstant
-	38,  // 28: postern.admin.v1.ListDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
+	41,  // 27: postern.admin.v1.DnsChangeStatus.instants:type_name -> postern.admin.v1.AuthorityInstant
+	40,  // 28: postern.admin.v1.ListDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
 	5,   // 29: postern.admin.v1.ListDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
-	130, // 30: postern.admin.v1.DnsFault.hits_by_process:type_name -> postern.admin.v1.DnsFault.HitsByProcessEntry
-	41,  // 31: postern.admin.v1.SetDnsFaultResponse.fault:type_name -> postern.admin.v1.DnsFault
-	41,  // 32: postern.admin.v1.SetDnsFaultResponse.replaced:type_name -> postern.admin.v1.DnsFault
-	41,  // 33: postern.admin.v1.ListDnsFaultsRequest.ended:type_name -> postern.admin.v1.DnsFault
-	41,  // 34: postern.admin.v1.ListDnsFaultsResponse.faults:type_name -> postern.admin.v1.DnsFault
-	46,  // 35: postern.admin.v1.ListDnsFaultsResponse.impacts:type_name -> postern.admin.v1.Impact
-	131, // 36: postern.admin.v1.ListDnsFaultsResponse.affected_calls:type_name -> postern.admin.v1.ListDnsFaultsResponse.AffectedCallsEntry
-	149, // 37: postern.admin.v1.ListDnsFaultsResponse.node_hits:type_name -> postern.outage.v1.Hits
-	41,  // 38: postern.admin.v1.ListDnsFaultsResponse.ended:type_name -> postern.admin.v1.DnsFault
-	41,  // 39: postern.admin.v1.ClearDnsFaultsResponse.cleared:type_name -> postern.admin.v1.DnsFault
-	59,  // 40: postern.admin.v1.EnsureClientResponse.mappings:type_name -> postern.admin.v1.AddressMapping
-	150, // 41: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
-	132, // 42: postern.admin.v1.EnsureClientResponse.inbound_resolvers:type_name -> postern.admin.v1.EnsureClientResponse.InboundResolversEntry
-	151, // 43: postern.admin.v1.EnsureClientResponse.balancer_sockets:type_name -> postern.state.v1.BalancerSocket
-	52,  // 44: postern.admin.v1.EnsureClientResponse.real_network:type_name -> postern.admin.v1.RealNetwork
-	51,  // 45: postern.admin.v1.EnsureClientResponse.standby:type_name -> postern.admin.v1.StandbyClient
-	133, // 46: postern.admin.v1.RealNetwork.endpoint_ports:type_name -> postern.admin.v1.RealNetwork.EndpointPortsEntry
-	152, // 47: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
-	134, // 48: postern.admin.v1.KeepServerRequest.new_hits:type_name -> postern.admin.v1.KeepServerRequest.NewHitsEntry
-	150, // 49: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
-	64,  // 50: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
-	59,  // 51: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
-	63,  // 52: postern.admin.v1.KeepServerResponse.remote_clients:type_name -> postern.admin.v1.RemoteClient
-	62,  // 53: postern.admin.v1.KeepServerResponse.decisions:type_name -> postern.admin.v1.ClientDecision
-	153, // 54: postern.admin.v1.KeepServerResponse.outages:type_name -> postern.outage.v1.Outage
-	150, // 55: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
-	154, // 56: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
-	155, // 57: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
-	154, // 58: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
-	135, // 59: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
-	156, // 60: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
-	157, // 61: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
-	136, // 62: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
-	158, // 63: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
-	90,  // 64: postern.admin.v1.AccessComparison.doubts:type_name -> postern.admin.v1.Doubt
-	137, // 65: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
-	138, // 66: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
-	76,  // 67: postern.admin.v1.GetCanaryCountsResponse.access:type_name -> postern.admin.v1.AccessComparison
-	159, // 68: postern.admin.v1.ReadRequestsRequest.cache_check:type_name -> postern.edge.v1.CacheCheck
-	80,  // 69: postern.admin.v1.ReadRequestsResponse.requests:type_name -> postern.admin.v1.ServedRequest
-	160, // 70: postern.admin.v1.GetTrafficResponse.traffic:type_name -> postern.edge.v1.Traffic
-	139, // 71: postern.admin.v1.GetTrafficResponse.unreached:type_name -> postern.admin.v1.GetTrafficResponse.UnreachedEntry
-	161, // 72: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
-	140, // 73: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
-	141, // 74: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
-	162, // 75: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
-	87,  // 76: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
-	142, // 77: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
-	163, // 78: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
-	143, // 79: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
-	94,  // 80: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
+	132, // 30: postern.admin.v1.DnsFault.hits_by_process:type_name -> postern.admin.v1.DnsFault.HitsByProcessEntry
+	43,  // 31: postern.admin.v1.SetDnsFaultResponse.fault:type_name -> postern.admin.v1.DnsFault
+	43,  // 32: postern.admin.v1.SetDnsFaultResponse.replaced:type_name -> postern.admin.v1.DnsFault
+	43,  // 33: postern.admin.v1.ListDnsFaultsRequest.ended:type_name -> postern.admin.v1.DnsFault
+	43,  // 34: postern.admin.v1.ListDnsFaultsResponse.faults:type_name -> postern.admin.v1.DnsFault
+	48,  // 35: postern.admin.v1.ListDnsFaultsResponse.impacts:type_name -> postern.admin.v1.Impact
+	133, // 36: postern.admin.v1.ListDnsFaultsResponse.affected_calls:type_name -> postern.admin.v1.ListDnsFaultsResponse.AffectedCallsEntry
+	151, // 37: postern.admin.v1.ListDnsFaultsResponse.node_hits:type_name -> postern.outage.v1.Hits
+	43,  // 38: postern.admin.v1.ListDnsFaultsResponse.ended:type_name -> postern.admin.v1.DnsFault
+	43,  // 39: postern.admin.v1.ClearDnsFaultsResponse.cleared:type_name -> postern.admin.v1.DnsFault
+	61,  // 40: postern.admin.v1.EnsureClientResponse.mappings:type_name -> postern.admin.v1.AddressMapping
+	152, // 41: postern.admin.v1.EnsureClientResponse.servers:type_name -> postern.state.v1.Server
+	134, // 42: postern.admin.v1.EnsureClientResponse.inbound_resolvers:type_name -> postern.admin.v1.EnsureClientResponse.InboundResolversEntry
+	153, // 43: postern.admin.v1.EnsureClientResponse.balancer_sockets:type_name -> postern.state.v1.BalancerSocket
+	54,  // 44: postern.admin.v1.EnsureClientResponse.real_network:type_name -> postern.admin.v1.RealNetwork
+	53,  // 45: postern.admin.v1.EnsureClientResponse.standby:type_name -> postern.admin.v1.StandbyClient
+	135, // 46: postern.admin.v1.RealNetwork.endpoint_ports:type_name -> postern.admin.v1.RealNetwork.EndpointPortsEntry
+	154, // 47: postern.admin.v1.KeepServerRequest.ports:type_name -> postern.state.v1.ServerPort
+	136, // 48: postern.admin.v1.KeepServerRequest.new_hits:type_name -> postern.admin.v1.KeepServerRequest.NewHitsEntry
+	152, // 49: postern.admin.v1.KeepServerResponse.server:type_name -> postern.state.v1.Server
+	66,  // 50: postern.admin.v1.KeepServerResponse.ingress:type_name -> postern.admin.v1.Ingress
+	61,  // 51: postern.admin.v1.KeepServerResponse.mapping:type_name -> postern.admin.v1.AddressMapping
+	65,  // 52: postern.admin.v1.KeepServerResponse.remote_clients:type_name -> postern.admin.v1.RemoteClient
+	64,  // 53: postern.admin.v1.KeepServerResponse.decisions:type_name -> postern.admin.v1.ClientDecision
+	155, // 54: postern.admin.v1.KeepServerResponse.outages:type_name -> postern.outage.v1.Outage
+	152, // 55: postern.admin.v1.ListServersResponse.servers:type_name -> postern.state.v1.Server
+	156, // 56: postern.admin.v1.ExplainDecisionResponse.decision:type_name -> postern.edge.v1.Decision
+	157, // 57: postern.admin.v1.ListDecisionsRequest.query:type_name -> postern.edge.v1.DecisionQuery
+	156, // 58: postern.admin.v1.ListDecisionsResponse.decisions:type_name -> postern.edge.v1.Decision
+	137, // 59: postern.admin.v1.ListDecisionsResponse.unreached:type_name -> postern.admin.v1.ListDecisionsResponse.UnreachedEntry
+	158, // 60: postern.admin.v1.TryPolicyRequest.trial:type_name -> postern.edge.v1.PolicyTrial
+	159, // 61: postern.admin.v1.TryPolicyResponse.result:type_name -> postern.edge.v1.TrialResult
+	138, // 62: postern.admin.v1.TryPolicyResponse.unreached:type_name -> postern.admin.v1.TryPolicyResponse.UnreachedEntry
+	160, // 63: postern.admin.v1.GetCanaryCountsRequest.query:type_name -> postern.edge.v1.CanaryQuery
+	92,  // 64: postern.admin.v1.AccessComparison.doubts:type_name -> postern.admin.v1.Doubt
+	139, // 65: postern.admin.v1.GetCanaryCountsResponse.edges:type_name -> postern.admin.v1.GetCanaryCountsResponse.EdgesEntry
+	140, // 66: postern.admin.v1.GetCanaryCountsResponse.unreached:type_name -> postern.admin.v1.GetCanaryCountsResponse.UnreachedEntry
+	78,  // 67: postern.admin.v1.GetCanaryCountsResponse.access:type_name -> postern.admin.v1.AccessComparison
+	161, // 68: postern.admin.v1.ReadRequestsRequest.cache_check:type_name -> postern.edge.v1.CacheCheck
+	82,  // 69: postern.admin.v1.ReadRequestsResponse.requests:type_name -> postern.admin.v1.ServedRequest
+	162, // 70: postern.admin.v1.GetTrafficResponse.traffic:type_name -> postern.edge.v1.Traffic
+	141, // 71: postern.admin.v1.GetTrafficResponse.unreached:type_name -> postern.admin.v1.GetTrafficResponse.UnreachedEntry
+	163, // 72: postern.admin.v1.ReadLogsRequest.query:type_name -> postern.edge.v1.LogQuery
+	142, // 73: postern.admin.v1.ReadLogsResponse.pages:type_name -> postern.admin.v1.ReadLogsResponse.PagesEntry
+	143, // 74: postern.admin.v1.ReadLogsResponse.unreached:type_name -> postern.admin.v1.ReadLogsResponse.UnreachedEntry
+	164, // 75: postern.admin.v1.ExplainNameRequest.question:type_name -> postern.dns.v1.Question
+	89,  // 76: postern.admin.v1.ExplainNameResponse.servers:type_name -> postern.admin.v1.NameServer
+	144, // 77: postern.admin.v1.ExplainNameResponse.unreached:type_name -> postern.admin.v1.ExplainNameResponse.UnreachedEntry
+	165, // 78: postern.admin.v1.NameServer.explanation:type_name -> postern.dns.v1.Explanation
+	145, // 79: postern.admin.v1.ExplainConnectionRequest.headers:type_name -> postern.admin.v1.ExplainConnectionRequest.HeadersEntry
+	96,  // 80: postern.admin.v1.ExplainConnectionResponse.paths:type_name -> postern.admin.v1.ConnectionPath
 	1,   // 81: postern.admin.v1.ExplainConnectionResponse.verdict:type_name -> postern.admin.v1.Verdict
-	144, // 82: postern.admin.v1.ExplainConnectionResponse.unasked_edges:type_name -> postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
-	91,  // 83: postern.admin.v1.ExplainConnectionResponse.survey:type_name -> postern.admin.v1.Survey
-	90,  // 84: postern.admin.v1.ExplainConnectionResponse.doubts:type_name -> postern.admin.v1.Doubt
-	93,  // 85: postern.admin.v1.Survey.dependencies:type_name -> postern.admin.v1.Dependency
-	164, // 86: postern.admin.v1.Survey.routing:type_name -> postern.dns.v1.Routing
-	93,  // 87: postern.admin.v1.Survey.client:type_name -> postern.admin.v1.Dependency
-	92,  // 88: postern.admin.v1.Survey.client_vpc_subnets:type_name -> postern.admin.v1.SurveyedSubnet
+	146, // 82: postern.admin.v1.ExplainConnectionResponse.unasked_edges:type_name -> postern.admin.v1.ExplainConnectionResponse.UnaskedEdgesEntry
+	93,  // 83: postern.admin.v1.ExplainConnectionResponse.survey:type_name -> postern.admin.v1.Survey
+	92,  // 84: postern.admin.v1.ExplainConnectionResponse.doubts:type_name -> postern.admin.v1.Doubt
+	95,  // 85: postern.admin.v1.Survey.dependencies:type_name -> postern.admin.v1.Dependency
+	166, // 86: postern.admin.v1.Survey.routing:type_name -> postern.dns.v1.Routing
+	95,  // 87: postern.admin.v1.Survey.client:type_name -> postern.admin.v1.Dependency
+	94,  // 88: postern.admin.v1.Survey.client_vpc_subnets:type_name -> postern.admin.v1.SurveyedSubnet
 	0,   // 89: postern.admin.v1.Dependency.kind:type_name -> postern.admin.v1.DependencyKind
-	95,  // 90: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
-	154, // 91: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
-	165, // 92: postern.admin.v1.Hop.reason:type_name -> postern.hop.v1.Reason
-	98,  // 93: postern.admin.v1.ListLabelsResponse.labels:type_name -> postern.admin.v1.Label
-	101, // 94: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
-	101, // 95: postern.admin.v1.ListWarningsResponse.gaps:type_name -> postern.admin.v1.Warning
-	38,  // 96: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
-	104, // 97: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
-	145, // 98: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
+	97,  // 90: postern.admin.v1.ConnectionPath.hops:type_name -> postern.admin.v1.Hop
+	156, // 91: postern.admin.v1.ConnectionPath.refusal:type_name -> postern.edge.v1.Decision
+	167, // 92: postern.admin.v1.Hop.reason:type_name -> postern.hop.v1.Reason
+	100, // 93: postern.admin.v1.ListLabelsResponse.labels:type_name -> postern.admin.v1.Label
+	103, // 94: postern.admin.v1.ListWarningsResponse.warnings:type_name -> postern.admin.v1.Warning
+	103, // 95: postern.admin.v1.ListWarningsResponse.gaps:type_name -> postern.admin.v1.Warning
+	40,  // 96: postern.admin.v1.FollowDnsChangesResponse.changes:type_name -> postern.admin.v1.DnsChangeStatus
+	106, // 97: postern.admin.v1.FollowDnsChangesResponse.servers:type_name -> postern.admin.v1.NameServerProgress
+	147, // 98: postern.admin.v1.FollowDnsChangesResponse.unreached:type_name -> postern.admin.v1.FollowDnsChangesResponse.UnreachedEntry
 	5,   // 99: postern.admin.v1.FollowDnsChangesResponse.rejections:type_name -> postern.admin.v1.Rejection
-	166, // 100: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
-	109, // 101: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
-	110, // 102: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
-	119, // 103: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
-	119, // 104: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
-	167, // 105: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
-	168, // 106: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
+	168, // 100: postern.admin.v1.NameServerProgress.progress:type_name -> postern.dns.v1.Progress
+	111, // 101: postern.admin.v1.ListAuditEventsResponse.events:type_name -> postern.admin.v1.AuditEvent
+	112, // 102: postern.admin.v1.AuditEvent.changes:type_name -> postern.admin.v1.AuditChange
+	121, // 103: postern.admin.v1.CreateAccountResponse.account:type_name -> postern.admin.v1.Account
+	121, // 104: postern.admin.v1.ListAccountsResponse.accounts:type_name -> postern.admin.v1.Account
+	169, // 105: postern.admin.v1.GetCanaryCountsResponse.EdgesEntry.value:type_name -> postern.edge.v1.CanaryCounts
+	170, // 106: postern.admin.v1.ReadLogsResponse.PagesEntry.value:type_name -> postern.edge.v1.LogPage
 	2,   // 107: postern.admin.v1.Admin.Status:input_type -> postern.admin.v1.StatusRequest
 	9,   // 108: postern.admin.v1.Admin.Wait:input_type -> postern.admin.v1.WaitRequest
 	12,  // 109: postern.admin.v1.Admin.ListPeers:input_type -> postern.admin.v1.ListPeersRequest
@@ -10399,96 +10506,98 @@ var file_postern_admin_v1_admin_proto_depIdxs = []int32{
 	27,  // 116: postern.admin.v1.Admin.ListCertificates:input_type -> postern.admin.v1.ListCertificatesRequest
 	31,  // 117: postern.admin.v1.Admin.GetSettings:input_type -> postern.admin.v1.GetSettingsRequest
 	33,  // 118: postern.admin.v1.Admin.UpdateSettings:input_type -> postern.admin.v1.UpdateSettingsRequest
-	35,  // 119: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
-	37,  // 120: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
-	42,  // 121: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
-	44,  // 122: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
-	47,  // 123: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
-	49,  // 124: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
-	53,  // 125: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
-	55,  // 126: postern.admin.v1.Admin.RouteFunctionCall:input_type -> postern.admin.v1.RouteFunctionCallRequest
-	57,  // 127: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
-	60,  // 128: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
-	65,  // 129: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
-	67,  // 130: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
-	69,  // 131: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
-	71,  // 132: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
-	73,  // 133: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
-	75,  // 134: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
-	81,  // 135: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
-	78,  // 136: postern.admin.v1.Admin.ReadRequests:input_type -> postern.admin.v1.ReadRequestsRequest
-	169, // 137: postern.admin.v1.Admin.ListFlows:input_type -> postern.admin.v1.ListFlowsRequest
-	170, // 138: postern.admin.v1.Admin.ReportFlows:input_type -> postern.admin.v1.ReportFlowsRequest
-	171, // 139: postern.admin.v1.Admin.CheckFlows:input_type -> postern.admin.v1.CheckFlowsRequest
-	172, // 140: postern.admin.v1.Admin.WatchOutages:input_type -> postern.admin.v1.WatchOutagesRequest
-	83,  // 141: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
-	85,  // 142: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
-	88,  // 143: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
-	173, // 144: postern.admin.v1.Admin.Check:input_type -> postern.admin.v1.CheckRequest
-	96,  // 145: postern.admin.v1.Admin.ListLabels:input_type -> postern.admin.v1.ListLabelsRequest
-	99,  // 146: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
-	102, // 147: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
-	107, // 148: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
-	111, // 149: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
-	117, // 150: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
-	113, // 151: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
-	115, // 152: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
-	122, // 153: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
-	120, // 154: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
-	174, // 155: postern.admin.v1.Admin.LoadExisting:input_type -> postern.admin.v1.LoadExistingRequest
-	105, // 156: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
-	7,   // 157: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
-	10,  // 158: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
-	13,  // 159: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
-	15,  // 160: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
-	17,  // 161: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
-	19,  // 162: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
-	22,  // 163: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
-	24,  // 164: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
-	26,  // 165: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
-	28,  // 166: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
-	32,  // 167: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
-	34,  // 168: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
-	36,  // 169: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
-	40,  // 170: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
-	43,  // 171: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
-	45,  // 172: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
-	48,  // 173: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
-	50,  // 174: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
-	54,  // 175: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
-	56,  // 176: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
-	58,  // 177: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
-	61,  // 178: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
-	66,  // 179: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
-	68,  // 180: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
-	70,  // 181: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
-	72,  // 182: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
-	74,  // 183: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
-	77,  // 184: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
-	82,  // 185: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
-	79,  // 186: postern.admin.v1.Admin.ReadRequests:output_type -> postern.admin.v1.ReadRequestsResponse
-	175, // 187: postern.admin.v1.Admin.ListFlows:output_type -> postern.admin.v1.ListFlowsResponse
-	176, // 188: postern.admin.v1.Admin.ReportFlows:output_type -> postern.admin.v1.ReportFlowsResponse
-	177, // 189: postern.admin.v1.Admin.CheckFlows:output_type -> postern.admin.v1.CheckFlowsResponse
-	178, // 190: postern.admin.v1.Admin.WatchOutages:output_type -> postern.admin.v1.WatchOutagesResponse
-	84,  // 191: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
-	86,  // 192: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
-	89,  // 193: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
-	179, // 194: postern.admin.v1.Admin.Check:output_type -> postern.admin.v1.CheckResponse
-	97,  // 195: postern.admin.v1.Admin.ListLabels:output_type -> postern.admin.v1.ListLabelsResponse
-	100, // 196: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
-	103, // 197: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
-	108, // 198: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
-	112, // 199: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
-	118, // 200: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
-	114, // 201: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
-	116, // 202: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
-	123, // 203: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
-	121, // 204: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
-	180, // 205: postern.admin.v1.Admin.LoadExisting:output_type -> postern.admin.v1.LoadExistingResponse
-	106, // 206: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
-	157, // [157:207] is the sub-list for method output_type
-	107, // [107:157] is the sub-list for method input_type
+	37,  // 119: postern.admin.v1.Admin.AdvanceDns:input_type -> postern.admin.v1.AdvanceDnsRequest
+	35,  // 120: postern.admin.v1.Admin.RecoverTargets:input_type -> postern.admin.v1.RecoverTargetsRequest
+	39,  // 121: postern.admin.v1.Admin.ListDnsChanges:input_type -> postern.admin.v1.ListDnsChangesRequest
+	44,  // 122: postern.admin.v1.Admin.SetDnsFault:input_type -> postern.admin.v1.SetDnsFaultRequest
+	46,  // 123: postern.admin.v1.Admin.ListDnsFaults:input_type -> postern.admin.v1.ListDnsFaultsRequest
+	49,  // 124: postern.admin.v1.Admin.ClearDnsFaults:input_type -> postern.admin.v1.ClearDnsFaultsRequest
+	51,  // 125: postern.admin.v1.Admin.EnsureClient:input_type -> postern.admin.v1.EnsureClientRequest
+	55,  // 126: postern.admin.v1.Admin.EnsureFunctionSession:input_type -> postern.admin.v1.EnsureFunctionSessionRequest
+	57,  // 127: postern.admin.v1.Admin.RouteFunctionCall:input_type -> postern.admin.v1.RouteFunctionCallRequest
+	59,  // 128: postern.admin.v1.Admin.CreateInstanceSession:input_type -> postern.admin.v1.CreateInstanceSessionRequest
+	62,  // 129: postern.admin.v1.Admin.KeepServer:input_type -> postern.admin.v1.KeepServerRequest
+	67,  // 130: postern.admin.v1.Admin.RemoveServer:input_type -> postern.admin.v1.RemoveServerRequest
+	69,  // 131: postern.admin.v1.Admin.ListServers:input_type -> postern.admin.v1.ListServersRequest
+	71,  // 132: postern.admin.v1.Admin.ExplainDecision:input_type -> postern.admin.v1.ExplainDecisionRequest
+	73,  // 133: postern.admin.v1.Admin.ListDecisions:input_type -> postern.admin.v1.ListDecisionsRequest
+	75,  // 134: postern.admin.v1.Admin.TryPolicy:input_type -> postern.admin.v1.TryPolicyRequest
+	77,  // 135: postern.admin.v1.Admin.GetCanaryCounts:input_type -> postern.admin.v1.GetCanaryCountsRequest
+	83,  // 136: postern.admin.v1.Admin.GetTraffic:input_type -> postern.admin.v1.GetTrafficRequest
+	80,  // 137: postern.admin.v1.Admin.ReadRequests:input_type -> postern.admin.v1.ReadRequestsRequest
+	171, // 138: postern.admin.v1.Admin.ListFlows:input_type -> postern.admin.v1.ListFlowsRequest
+	172, // 139: postern.admin.v1.Admin.ReportFlows:input_type -> postern.admin.v1.ReportFlowsRequest
+	173, // 140: postern.admin.v1.Admin.CheckFlows:input_type -> postern.admin.v1.CheckFlowsRequest
+	174, // 141: postern.admin.v1.Admin.WatchOutages:input_type -> postern.admin.v1.WatchOutagesRequest
+	85,  // 142: postern.admin.v1.Admin.ReadLogs:input_type -> postern.admin.v1.ReadLogsRequest
+	87,  // 143: postern.admin.v1.Admin.ExplainName:input_type -> postern.admin.v1.ExplainNameRequest
+	90,  // 144: postern.admin.v1.Admin.ExplainConnection:input_type -> postern.admin.v1.ExplainConnectionRequest
+	175, // 145: postern.admin.v1.Admin.Check:input_type -> postern.admin.v1.CheckRequest
+	98,  // 146: postern.admin.v1.Admin.ListLabels:input_type -> postern.admin.v1.ListLabelsRequest
+	101, // 147: postern.admin.v1.Admin.ListWarnings:input_type -> postern.admin.v1.ListWarningsRequest
+	104, // 148: postern.admin.v1.Admin.FollowDnsChanges:input_type -> postern.admin.v1.FollowDnsChangesRequest
+	109, // 149: postern.admin.v1.Admin.ListAuditEvents:input_type -> postern.admin.v1.ListAuditEventsRequest
+	113, // 150: postern.admin.v1.Admin.CreateAccount:input_type -> postern.admin.v1.CreateAccountRequest
+	119, // 151: postern.admin.v1.Admin.ListAccounts:input_type -> postern.admin.v1.ListAccountsRequest
+	115, // 152: postern.admin.v1.Admin.CreateConsoleLink:input_type -> postern.admin.v1.CreateConsoleLinkRequest
+	117, // 153: postern.admin.v1.Admin.UseConsoleLink:input_type -> postern.admin.v1.UseConsoleLinkRequest
+	124, // 154: postern.admin.v1.Admin.SaveSnapshot:input_type -> postern.admin.v1.SaveSnapshotRequest
+	122, // 155: postern.admin.v1.Admin.HashState:input_type -> postern.admin.v1.HashStateRequest
+	176, // 156: postern.admin.v1.Admin.LoadExisting:input_type -> postern.admin.v1.LoadExistingRequest
+	107, // 157: postern.admin.v1.Admin.Reset:input_type -> postern.admin.v1.ResetRequest
+	7,   // 158: postern.admin.v1.Admin.Status:output_type -> postern.admin.v1.StatusResponse
+	10,  // 159: postern.admin.v1.Admin.Wait:output_type -> postern.admin.v1.WaitResponse
+	13,  // 160: postern.admin.v1.Admin.ListPeers:output_type -> postern.admin.v1.ListPeersResponse
+	15,  // 161: postern.admin.v1.Admin.AddPeer:output_type -> postern.admin.v1.AddPeerResponse
+	17,  // 162: postern.admin.v1.Admin.RemovePeer:output_type -> postern.admin.v1.RemovePeerResponse
+	19,  // 163: postern.admin.v1.Admin.TransferLeader:output_type -> postern.admin.v1.TransferLeaderResponse
+	22,  // 164: postern.admin.v1.Admin.RegisterPlaces:output_type -> postern.admin.v1.RegisterPlacesResponse
+	24,  // 165: postern.admin.v1.Admin.RemovePlace:output_type -> postern.admin.v1.RemovePlaceResponse
+	26,  // 166: postern.admin.v1.Admin.RevokeCertificate:output_type -> postern.admin.v1.RevokeCertificateResponse
+	28,  // 167: postern.admin.v1.Admin.ListCertificates:output_type -> postern.admin.v1.ListCertificatesResponse
+	32,  // 168: postern.admin.v1.Admin.GetSettings:output_type -> postern.admin.v1.GetSettingsResponse
+	34,  // 169: postern.admin.v1.Admin.UpdateSettings:output_type -> postern.admin.v1.UpdateSettingsResponse
+	38,  // 170: postern.admin.v1.Admin.AdvanceDns:output_type -> postern.admin.v1.AdvanceDnsResponse
+	36,  // 171: postern.admin.v1.Admin.RecoverTargets:output_type -> postern.admin.v1.RecoverTargetsResponse
+	42,  // 172: postern.admin.v1.Admin.ListDnsChanges:output_type -> postern.admin.v1.ListDnsChangesResponse
+	45,  // 173: postern.admin.v1.Admin.SetDnsFault:output_type -> postern.admin.v1.SetDnsFaultResponse
+	47,  // 174: postern.admin.v1.Admin.ListDnsFaults:output_type -> postern.admin.v1.ListDnsFaultsResponse
+	50,  // 175: postern.admin.v1.Admin.ClearDnsFaults:output_type -> postern.admin.v1.ClearDnsFaultsResponse
+	52,  // 176: postern.admin.v1.Admin.EnsureClient:output_type -> postern.admin.v1.EnsureClientResponse
+	56,  // 177: postern.admin.v1.Admin.EnsureFunctionSession:output_type -> postern.admin.v1.EnsureFunctionSessionResponse
+	58,  // 178: postern.admin.v1.Admin.RouteFunctionCall:output_type -> postern.admin.v1.RouteFunctionCallResponse
+	60,  // 179: postern.admin.v1.Admin.CreateInstanceSession:output_type -> postern.admin.v1.CreateInstanceSessionResponse
+	63,  // 180: postern.admin.v1.Admin.KeepServer:output_type -> postern.admin.v1.KeepServerResponse
+	68,  // 181: postern.admin.v1.Admin.RemoveServer:output_type -> postern.admin.v1.RemoveServerResponse
+	70,  // 182: postern.admin.v1.Admin.ListServers:output_type -> postern.admin.v1.ListServersResponse
+	72,  // 183: postern.admin.v1.Admin.ExplainDecision:output_type -> postern.admin.v1.ExplainDecisionResponse
+	74,  // 184: postern.admin.v1.Admin.ListDecisions:output_type -> postern.admin.v1.ListDecisionsResponse
+	76,  // 185: postern.admin.v1.Admin.TryPolicy:output_type -> postern.admin.v1.TryPolicyResponse
+	79,  // 186: postern.admin.v1.Admin.GetCanaryCounts:output_type -> postern.admin.v1.GetCanaryCountsResponse
+	84,  // 187: postern.admin.v1.Admin.GetTraffic:output_type -> postern.admin.v1.GetTrafficResponse
+	81,  // 188: postern.admin.v1.Admin.ReadRequests:output_type -> postern.admin.v1.ReadRequestsResponse
+	177, // 189: postern.admin.v1.Admin.ListFlows:output_type -> postern.admin.v1.ListFlowsResponse
+	178, // 190: postern.admin.v1.Admin.ReportFlows:output_type -> postern.admin.v1.ReportFlowsResponse
+	179, // 191: postern.admin.v1.Admin.CheckFlows:output_type -> postern.admin.v1.CheckFlowsResponse
+	180, // 192: postern.admin.v1.Admin.WatchOutages:output_type -> postern.admin.v1.WatchOutagesResponse
+	86,  // 193: postern.admin.v1.Admin.ReadLogs:output_type -> postern.admin.v1.ReadLogsResponse
+	88,  // 194: postern.admin.v1.Admin.ExplainName:output_type -> postern.admin.v1.ExplainNameResponse
+	91,  // 195: postern.admin.v1.Admin.ExplainConnection:output_type -> postern.admin.v1.ExplainConnectionResponse
+	181, // 196: postern.admin.v1.Admin.Check:output_type -> postern.admin.v1.CheckResponse
+	99,  // 197: postern.admin.v1.Admin.ListLabels:output_type -> postern.admin.v1.ListLabelsResponse
+	102, // 198: postern.admin.v1.Admin.ListWarnings:output_type -> postern.admin.v1.ListWarningsResponse
+	105, // 199: postern.admin.v1.Admin.FollowDnsChanges:output_type -> postern.admin.v1.FollowDnsChangesResponse
+	110, // 200: postern.admin.v1.Admin.ListAuditEvents:output_type -> postern.admin.v1.ListAuditEventsResponse
+	114, // 201: postern.admin.v1.Admin.CreateAccount:output_type -> postern.admin.v1.CreateAccountResponse
+	120, // 202: postern.admin.v1.Admin.ListAccounts:output_type -> postern.admin.v1.ListAccountsResponse
+	116, // 203: postern.admin.v1.Admin.CreateConsoleLink:output_type -> postern.admin.v1.CreateConsoleLinkResponse
+	118, // 204: postern.admin.v1.Admin.UseConsoleLink:output_type -> postern.admin.v1.UseConsoleLinkResponse
+	125, // 205: postern.admin.v1.Admin.SaveSnapshot:output_type -> postern.admin.v1.SaveSnapshotResponse
+	123, // 206: postern.admin.v1.Admin.HashState:output_type -> postern.admin.v1.HashStateResponse
+	182, // 207: postern.admin.v1.Admin.LoadExisting:output_type -> postern.admin.v1.LoadExistingResponse
+	108, // 208: postern.admin.v1.Admin.Reset:output_type -> postern.admin.v1.ResetResponse
+	158, // [158:209] is the sub-list for method output_type
+	107, // [107:158] is the sub-list for method input_type
 	107, // [107:107] is the sub-list for extension type_name
 	107, // [107:107] is the sub-list for extension extendee
 	0,   // [0:107] is the sub-list for field type_name
@@ -10503,15 +10612,15 @@ func file_postern_admin_v1_admin_proto_init() {
 	file_postern_admin_v1_existing_proto_init()
 	file_postern_admin_v1_flow_proto_init()
 	file_postern_admin_v1_admin_proto_msgTypes[28].OneofWrappers = []any{}
-	file_postern_admin_v1_admin_proto_msgTypes[39].OneofWrappers = []any{}
-	file_postern_admin_v1_admin_proto_msgTypes[78].OneofWrappers = []any{}
+	file_postern_admin_v1_admin_proto_msgTypes[41].OneofWrappers = []any{}
+	file_postern_admin_v1_admin_proto_msgTypes[80].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postern_admin_v1_admin_proto_rawDesc), len(file_postern_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   144,
+			NumMessages:   146,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -34,6 +34,7 @@ const (
 	Admin_GetSettings_FullMethodName           = "/postern.admin.v1.Admin/GetSettings"
 	Admin_UpdateSettings_FullMethodName        = "/postern.admin.v1.Admin/UpdateSettings"
 	Admin_AdvanceDns_FullMethodName            = "/postern.admin.v1.Admin/AdvanceDns"
+	Admin_RecoverTargets_FullMethodName        = "/postern.admin.v1.Admin/RecoverTargets"
 	Admin_ListDnsChanges_FullMethodName        = "/postern.admin.v1.Admin/ListDnsChanges"
 	Admin_SetDnsFault_FullMethodName           = "/postern.admin.v1.Admin/SetDnsFault"
 	Admin_ListDnsFaults_FullMethodName         = "/postern.admin.v1.Admin/ListDnsFaults"
@@ -97,6 +98,9 @@ type AdminClient interface {
 	UpdateSettings(ctx context.Context, in *UpdateSettingsRequest, opts ...grpc.CallOption) (*UpdateSettingsResponse, error)
 	// AdvanceDns moves the DNS clock forward.
 	AdvanceDns(ctx context.Context, in *AdvanceDnsRequest, opts ...grpc.CallOption) (*AdvanceDnsResponse, error)
+	// RecoverTargets skips the pauses between the health checks of targets that work again, so that a test does not begin
+	// with the effects of an earlier one.
+	RecoverTargets(ctx context.Context, in *RecoverTargetsRequest, opts ...grpc.CallOption) (*RecoverTargetsResponse, error)
 	// ListDnsChanges returns the DNS changes of an API, endpoint or name with their instants.
 	ListDnsChanges(ctx context.Context, in *ListDnsChangesRequest, opts ...grpc.CallOption) (*ListDnsChangesResponse, error)
 	// SetDnsFault injects a fault into the name servers. It replaces one of the
@@ -333,6 +337,16 @@ func (c *adminClient) AdvanceDns(ctx context.Context, in *AdvanceDnsRequest, opt
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(AdvanceDnsResponse)
 	err := c.cc.Invoke(ctx, Admin_AdvanceDns_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *adminClient) RecoverTargets(ctx context.Context, in *RecoverTargetsRequest, opts ...grpc.CallOption) (*RecoverTargetsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RecoverTargetsResponse)
+	err := c.cc.Invoke(ctx, Admin_RecoverTargets_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -751,6 +765,9 @@ type AdminServer interface {
 	UpdateSettings(context.Context, *UpdateSettingsRequest) (*UpdateSettingsResponse, error)
 	// AdvanceDns moves the DNS clock forward.
 	AdvanceDns(context.Context, *AdvanceDnsRequest) (*AdvanceDnsResponse, error)
+	// RecoverTargets skips the pauses between the health checks of targets that work again, so that a test does not begin
+	// with the effects of an earlier one.
+	RecoverTargets(context.Context, *RecoverTargetsRequest) (*RecoverTargetsResponse, error)
 	// ListDnsChanges returns the DNS changes of an API, endpoint or name with their instants.
 	ListDnsChanges(context.Context, *ListDnsChangesRequest) (*ListDnsChangesResponse, error)
 	// SetDnsFault injects a fault into the name servers. It replaces one of the
@@ -892,6 +909,9 @@ func (UnimplementedAdminServer) UpdateSettings(context.Context, *UpdateSettingsR
 }
 func (UnimplementedAdminServer) AdvanceDns(context.Context, *AdvanceDnsRequest) (*AdvanceDnsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method AdvanceDns not implemented")
+}
+func (UnimplementedAdminServer) RecoverTargets(context.Context, *RecoverTargetsRequest) (*RecoverTargetsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RecoverTargets not implemented")
 }
 func (UnimplementedAdminServer) ListDnsChanges(context.Context, *ListDnsChangesRequest) (*ListDnsChangesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListDnsChanges not implemented")
@@ -1248,6 +1268,24 @@ func _Admin_AdvanceDns_Handler(srv interface{}, ctx context.Context, dec func(in
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(AdminServer).AdvanceDns(ctx, req.(*AdvanceDnsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Admin_RecoverTargets_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RecoverTargetsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServer).RecoverTargets(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Admin_RecoverTargets_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServer).RecoverTargets(ctx, req.(*RecoverTargetsRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1958,6 +1996,10 @@ var Admin_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "AdvanceDns",
 			Handler:    _Admin_AdvanceDns_Handler,
+		},
+		{
+			MethodName: "RecoverTargets",
+			Handler:    _Admin_RecoverTargets_Handler,
 		},
 		{
 			MethodName: "ListDnsChanges",

@@ -888,7 +888,9 @@ type HealthQuery struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	TargetGroupArn string                 `protobuf:"bytes,1,opt,name=target_group_arn,json=targetGroupArn,proto3" json:"target_group_arn,omitempty"`
 	// The version that the edge should have before it answers.
-	Index         uint64 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
+	Index uint64 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
+	// If set, the query names no group. The edge checks each target that is not healthy until it is, or until a check fails.
+	Recovers      bool `protobuf:"varint,3,opt,name=recovers,proto3" json:"recovers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -935,6 +937,13 @@ func (x *HealthQuery) GetIndex() uint64 {
 		return x.Index
 	}
 	return 0
+}
+
+func (x *HealthQuery) GetRecovers() bool {
+	if x != nil {
+		return x.Recovers
+	}
+	return false
 }
 
 // HealthReport lists the targets that an edge checks.
@@ -1089,10 +1098,11 @@ const file_postern_edge_v1_balancer_proto_rawDesc = "" +
 	"\x04port\x18\x02 \x01(\rR\x04port\x12+\n" +
 	"\x05paths\x18\x03 \x03(\v2\x15.postern.edge.v1.PathR\x05paths\x12H\n" +
 	"\fcertificates\x18\n" +
-	" \x03(\v2$.postern.edge.v1.BalancerCertificateR\fcertificates\"M\n" +
+	" \x03(\v2$.postern.edge.v1.BalancerCertificateR\fcertificates\"i\n" +
 	"\vHealthQuery\x12(\n" +
 	"\x10target_group_arn\x18\x01 \x01(\tR\x0etargetGroupArn\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05index\"S\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x1a\n" +
+	"\brecovers\x18\x03 \x01(\bR\brecovers\"S\n" +
 	"\fHealthReport\x12C\n" +
 	"\atargets\x18\x01 \x03(\v2).postern.elbv2.v1.TargetHealthDescriptionR\atargetsB;Z9github.com/posternhq/postern/proto/postern/edge/v1;edgev1b\x06proto3"
 
