@@ -130,8 +130,8 @@ func (l *Logs) failureOf(api, stage, id string) (lines []*edgev1.LogLine) {
 	defer l.mu.Unlock()
 	for _, r := range cmp.Or(l.stages[api+"/"+stage], &kept{}).requests {
 		if r.GetId() == id {
-			lines = slices.DeleteFunc(slices.Clone(r.GetLines()), func(line *edgev1.LogLine) bool { return !line.GetIsFailure() })
+			lines = append(lines, r.GetLines()...)
 		}
 	}
-	return lines
+	return slices.DeleteFunc(lines, func(line *edgev1.LogLine) bool { return !line.GetIsFailure() })
 }
