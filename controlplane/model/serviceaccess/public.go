@@ -43,18 +43,17 @@ func isOpenValue(value string) bool {
 	// An ARN with a fixed account is narrow enough, and so are the sessions of one role.
 	if parts := strings.Split(value, ":"); parts[0] == "arn" && len(parts) > 5 && parts[4] != "" {
 		value = parts[4]
+	} else if len(parts) == 2 {
+		value = strings.TrimSuffix(value, ":*")
 	}
-	return strings.ContainsAny(strings.TrimSuffix(value, ":*"), "*?$")
+	return strings.ContainsAny(value, "*?$")
 }
 
 // IsPublic reports whether S3 regards a bucket's policy as public.
 func IsPublic(bucketPolicy string) bool {
-	if bucketPolicy == "" {
-		return false
-	}
 	document, err := policy.ParseGeneral([]byte(bucketPolicy))
 	if err != nil {
-		// The gap bucket-condition reports the error.
+		// Either there is no policy, or the gap bucket-condition reports the error.
 		return false
 	}
 	for i := range document.Statements() {
