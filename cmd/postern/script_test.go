@@ -9,7 +9,7 @@ import (
 
 // TestMain lets the scripts run this binary as postern.
 func TestMain(m *testing.M) {
-	testscript.Main(m, map[string]func(){"postern": main})
+	testscript.Main(m, map[string]func(){"postern": main, "test-client": beTestClient, "test-server": beTestServer})
 }
 
 // TestScripts runs the command-line tests of test/script. UPDATE_SCRIPTS=1

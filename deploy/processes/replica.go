@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/posternhq/postern/internal/fault"
 	"github.com/posternhq/postern/internal/freeport"
 )
@@ -48,6 +50,15 @@ func newReplica(r Replica, binary, logs string) (*member, error) {
 
 // listenTimeout is how long a user's server may take until it listens. It allows for a compiler.
 const listenTimeout = 5 * time.Minute
+
+// awaitAllListening waits for the first start of some replicas, or until one of them has failed.
+func awaitAllListening(ctx context.Context, replicas []*member) error {
+	waiting, ctx := errgroup.WithContext(ctx)
+	for _, m := range replicas {
+		waiting.Go(func() error { return m.awaitListening(ctx) })
+	}
+	return waiting.Wait()
+}
 
 // awaitListening waits for the first start of a replica.
 func (m *member) awaitListening(ctx context.Context) error {
@@ -92,7 +103,7 @@ func (s *Supervisor) startReplicas(ctx context.Context, replicas []Replica) (any
 	if err := cmp.Or(stopConcurrently(replaced), s.launchMembers(added...)); err != nil {
 		return nil, err
 	}
-	return struct{}{}, forEachConcurrently(added, func(m *member) error { return m.awaitListening(ctx) })
+	return struct{}{}, awaitAllListening(ctx, added)
 }
 
 // listProcesses returns Postern's own members, followed by the replicas of the user's servers.
@@ -138,18 +149,18 @@ func (c *Children) StartReplicas(ctx context.Context, replicas []Replica) error 
 		}
 		c.replicas = append(c.replicas, m)
 	}
-	return forEachConcurrently(c.replicas[first:], func(m *member) error {
-		if err := m.awaitListening(ctx); err != nil {
-			return err
-		}
+	if err := awaitAllListening(ctx, c.replicas[first:]); err != nil {
+		return err
+	}
+	for _, m := range c.replicas[first:] {
 		go func() {
 			<-m.Ended()
 			for _, crash := range m.Crashes() {
 				c.Crashed(crash.OfServer(m.ID))
 			}
 		}()
-		return nil
-	})
+	}
+	return nil
 }
 
 // Stop stops all replicas.

@@ -158,7 +158,7 @@ var serverName = pattern.Lazy(`^[a-z0-9]([a-z0-9_.-]{0,61}[a-z0-9])?$`)
 func (r reader) parseServer(entry document.Field) (s server, err error) {
 	s.name = entry.Key
 	isTaken := func(other server) bool {
-		return other.name == s.name || isReplicaName(s.name, other.name) || isReplicaName(other.name, s.name)
+		return other.name == s.name || fault.IsReplicaName(s.name, other.name) || fault.IsReplicaName(other.name, s.name)
 	}
 	switch {
 	case !serverName().MatchString(s.name):
@@ -191,12 +191,6 @@ func (r reader) parseServer(entry document.Field) (s server, err error) {
 		s.port = uint16(port)
 	}
 	return s, nil
-}
-
-// isReplicaName reports whether a replica of a server could have a name.
-func isReplicaName(name, server string) bool {
-	stem := strings.TrimRight(name, "0123456789")
-	return stem == server+"-"
 }
 
 func checkKeys(v *document.Value, what string, known ...string) error {

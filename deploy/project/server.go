@@ -42,7 +42,11 @@ func (s *start) startServer(ctx context.Context, system *System, server server) 
 		}
 		all = append(all, process)
 	}
-	stop := s.announceIfSlow("the server " + server.name + " to listen")
+	awaited := "the server " + server.name + " to listen"
+	if server.port != 0 {
+		awaited += " on the port in its variable PORT"
+	}
+	stop := s.announceIfSlow(awaited)
 	err := s.StartReplicas(ctx, all)
 	stop()
 	if err != nil || base.TargetGroup == "" {
@@ -102,6 +106,10 @@ func (s *start) awaitHealthy(ctx context.Context, server server, group string) e
 	began := time.Now()
 	request := &elbv2v1.DescribeTargetHealthRequest{TargetGroupArn: &group}
 	return s.await(ctx, "the health checks of "+server.targetGroup, func() (bool, error) {
+		// A target can fail its first checks before its program listens.
+		if _, err := s.admin.RecoverTargets(ctx, &adminv1.RecoverTargetsRequest{}); err != nil {
+			return false, err
+		}
 		described, err := elbv2v1.NewLoadBalancingClient(s.Conn).DescribeTargetHealth(inAccountOf(ctx, group), request)
 		for _, target := range described.GetTargetHealthDescriptions() {
 			switch health := target.GetTargetHealth(); {

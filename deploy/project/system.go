@@ -65,6 +65,8 @@ type System struct {
 	resources resources
 	// urls maps the name of a variable to the URLs of the stages that would get this name.
 	urls map[string][]string
+	// reserved lists the variable that each API would get if it had one stage.
+	reserved []string
 }
 
 // Describe looks at a cluster. from is the place that the user has chosen for programs, or "".
@@ -72,16 +74,35 @@ func Describe(ctx context.Context, admin adminv1.AdminClient, from string) (*Sys
 	all, err := listResources(ctx, admin)
 	s := &System{from: from, resources: all, urls: map[string][]string{}}
 	for _, api := range all.ofKind(label.API) {
-		for _, stage := range api.GetStages() {
-			words := []string{api.GetName(), "URL"}
-			if len(api.GetStages()) > 1 {
-				words = slices.Insert(words, 1, stage)
+		stages := api.GetStages()
+		if len(stages) > 1 {
+			stages = slices.DeleteFunc(stages, func(stage string) bool { return stage == extraStageOfSAM })
+		}
+		// The user's own value is dropped even if no stage gets the plain name.
+		plain := variableName(api.GetName() + "_URL")
+		s.reserved = append(s.reserved, plain)
+		for _, stage := range stages {
+			name := plain
+			if len(stages) > 1 {
+				name = variableName(api.GetName() + "_" + stage + "_URL")
 			}
-			name := variableName(strings.Join(words, "_"))
-			s.urls[name] = append(s.urls[name], "https://"+api.GetId()+"."+partition.APIDomain(api.GetRegion())+"/"+stage)
+			s.urls[name] = append(s.urls[name], "https://"+all.hostOf(api)+"/"+stage)
 		}
 	}
 	return s, err
+}
+
+// extraStageOfSAM is the stage that SAM adds to the declared one, unless the template has an OpenApiVersion.
+const extraStageOfSAM = "Stage"
+
+// hostOf returns an API's default name, unless that name needs private DNS which none of the API's endpoints has.
+func (all resources) hostOf(api *adminv1.Label) string {
+	associated := all.ofKind(label.Endpoint).where(func(e *adminv1.Label) bool { return slices.Contains(api.GetEndpoints(), e.GetId()) })
+	name := api.GetId()
+	if len(associated) > 0 && !slices.ContainsFunc(associated, (*adminv1.Label).GetHasPrivateDns) {
+		name += "-" + associated[0].GetId()
+	}
+	return name + "." + partition.APIDomain(api.GetRegion())
 }
 
 // variableName converts a text such as "Pet store_URL" to PET_STORE_URL.
@@ -117,6 +138,7 @@ func (s *System) From() (string, error) {
 // stages would get the name, because it could point to production.
 func (s *System) WithURLs(environment []string) []string {
 	variables := clientenv.Parse(environment)
+	variables.Delete(s.reserved...)
 	for name, urls := range s.urls {
 		if variables.Delete(name); len(urls) == 1 {
 			variables[name] = urls[0]
@@ -128,9 +150,14 @@ func (s *System) WithURLs(environment []string) []string {
 // HasAPI reports whether any API has a stage. s may be nil.
 func (s *System) HasAPI() bool { return s != nil && len(s.urls) > 0 }
 
+// URLs returns the URLs of all stages, in order.
+func (s *System) URLs() []string {
+	return slices.Sorted(slices.Values(slices.Concat(slices.Collect(maps.Values(s.urls))...)))
+}
+
 // URL returns the URL of the only stage.
 func (s *System) URL() (string, error) {
-	all := slices.Concat(slices.Collect(maps.Values(s.urls))...)
+	all := s.URLs()
 	switch len(all) {
 	case 0:
 		return "", errors.New("{{url}} stands for an API, but none is deployed; name an OpenAPI definition, a template or a project")

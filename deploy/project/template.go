@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"google.golang.org/grpc/codes"
@@ -17,7 +18,11 @@ import (
 )
 
 // template is a CloudFormation or SAM file.
-type template struct{ file, stack, text string }
+type template struct {
+	file, stack, text string
+	// parameters holds the values that --var gives to the template's parameters.
+	parameters []*cloudformationv1.Parameter
+}
 
 // maxTemplateBytes is CloudFormation's limit for a template that is not in a bucket.
 const maxTemplateBytes = 51200
@@ -53,8 +58,20 @@ func (r reader) addTemplate(name string, content []byte, root *document.Value) e
 			return fmt.Errorf("%s also becomes the stack %s; rename one of the files", t.file, stack)
 		}
 	}
-	r.steps = append(r.steps, template{file: name, stack: stack, text: string(content)})
-	return nil
+	parameters, err := r.parametersOf(root)
+	r.steps = append(r.steps, template{file: name, stack: stack, text: string(content), parameters: parameters})
+	return err
+}
+
+func (r reader) parametersOf(root *document.Value) (given []*cloudformationv1.Parameter, err error) {
+	for _, declared := range cmp.Or(root.Get("Parameters"), &document.Value{}).Fields {
+		if value, isGiven := r.values.LookUp(declared.Key); isGiven {
+			given = append(given, &cloudformationv1.Parameter{ParameterKey: &declared.Key, ParameterValue: &value})
+		} else if declared.Value.Get("Default") == nil {
+			return nil, declared.At.Errorf("the parameter %s has no default; give its value with --var %[1]s=VALUE", declared.Key)
+		}
+	}
+	return given, nil
 }
 
 // findLocalPath returns the first property that names a local file, or nil.
@@ -86,14 +103,13 @@ func (t template) apply(ctx context.Context, s *start) error {
 func (t template) deploy(ctx context.Context, s *start, stacks cloudformationv1.CloudFormationClient) error {
 	capabilities := []string{"CAPABILITY_IAM", "CAPABILITY_NAMED_IAM", "CAPABILITY_AUTO_EXPAND"}
 	_, err := stacks.CreateStack(ctx, &cloudformationv1.CreateStackRequest{
-		StackName: &t.stack, TemplateBody: &t.text, Capabilities: capabilities, OnFailure: new("DO_NOTHING"),
+		StackName: &t.stack, TemplateBody: &t.text, Parameters: t.parameters, Capabilities: capabilities, OnFailure: new("DO_NOTHING"),
 	})
 	if status.Code(err) == codes.AlreadyExists {
-		var current *cloudformationv1.GetTemplateResponse
-		current, err = stacks.GetTemplate(ctx, &cloudformationv1.GetTemplateRequest{StackName: &t.stack, TemplateStage: new("Original")})
-		if err == nil && current.GetTemplateBody() != t.text {
+		var isCurrent bool
+		if isCurrent, err = t.isDeployed(ctx, stacks); err == nil && !isCurrent {
 			_, err = stacks.UpdateStack(ctx, &cloudformationv1.UpdateStackRequest{
-				StackName: &t.stack, TemplateBody: &t.text, Capabilities: capabilities,
+				StackName: &t.stack, TemplateBody: &t.text, Parameters: t.parameters, Capabilities: capabilities,
 			})
 		}
 	}
@@ -114,6 +130,25 @@ func (t template) deploy(ctx context.Context, s *start, stacks cloudformationv1.
 	return t.explainFailure(ctx, stacks, state)
 }
 
+// isDeployed reports whether the stack has the template and the given parameters already. It cannot compare a secret parameter.
+func (t template) isDeployed(ctx context.Context, stacks cloudformationv1.CloudFormationClient) (bool, error) {
+	const hidden = "****"
+	current, err := stacks.GetTemplate(ctx, &cloudformationv1.GetTemplateRequest{StackName: &t.stack, TemplateStage: new("Original")})
+	if err != nil || current.GetTemplateBody() != t.text {
+		return false, err
+	}
+	described, err := stacks.DescribeStacks(ctx, &cloudformationv1.DescribeStacksRequest{StackName: &t.stack})
+	deployed := map[string]string{}
+	for _, stack := range described.GetStacks() {
+		for _, p := range stack.GetParameters() {
+			deployed[p.GetParameterKey()] = p.GetParameterValue()
+		}
+	}
+	return !slices.ContainsFunc(t.parameters, func(p *cloudformationv1.Parameter) bool {
+		return deployed[p.GetParameterKey()] != p.GetParameterValue() && deployed[p.GetParameterKey()] != hidden
+	}), err
+}
+
 // explainFailure names the resource that has failed first in the stack's latest operation.
 func (t template) explainFailure(ctx context.Context, stacks cloudformationv1.CloudFormationClient, state string) error {
 	described, err := stacks.DescribeStackEvents(ctx, &cloudformationv1.DescribeStackEventsRequest{StackName: &t.stack})
@@ -121,9 +156,12 @@ func (t template) explainFailure(ctx context.Context, stacks cloudformationv1.Cl
 		return err
 	}
 	cause := ""
-	// The newest event comes first.
+	// The newest event comes first, and the stack's own event begins an update.
 	for _, e := range described.GetStackEvents() {
-		if strings.HasSuffix(e.GetResourceStatus(), "_FAILED") && e.GetOperationId() == described.GetStackEvents()[0].GetOperationId() {
+		if e.GetPhysicalResourceId() == e.GetStackId() && e.GetResourceStatus() == "UPDATE_IN_PROGRESS" {
+			break
+		}
+		if strings.HasSuffix(e.GetResourceStatus(), "_FAILED") {
 			cause = fmt.Sprintf(": %s: %s", e.GetLogicalResourceId(), e.GetResourceStatusReason())
 		}
 	}

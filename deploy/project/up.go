@@ -4,13 +4,17 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 
 	"github.com/posternhq/postern/controlplane/envelope"
+	"github.com/posternhq/postern/controlplane/model/mark"
 	"github.com/posternhq/postern/deploy/processes"
 	"github.com/posternhq/postern/internal/display/progress"
 	"github.com/posternhq/postern/internal/sched"
@@ -55,6 +59,9 @@ func (f *Files) Up(ctx context.Context, cfg Config) (*System, error) {
 			return nil, err
 		}
 	}
+	if err := s.reportLeftOut(ctx); err != nil {
+		return nil, err
+	}
 	system, err := Describe(ctx, s.admin, cmp.Or(cfg.From, f.From))
 	if err != nil {
 		return nil, err
@@ -75,6 +82,17 @@ func (f *Files) Up(ctx context.Context, cfg Config) (*System, error) {
 	return system, s.settle(ctx)
 }
 
+// reportLeftOut names the resources that stacks have skipped.
+func (s *start) reportLeftOut(ctx context.Context) error {
+	listed, err := s.admin.ListWarnings(ctx, &adminv1.ListWarningsRequest{WithGaps: true})
+	for _, gap := range listed.GetGaps() {
+		if gap.GetKind() == string(mark.LeftOut) {
+			s.Say("note: " + gap.GetMessage())
+		}
+	}
+	return err
+}
+
 // inAccount makes the calls with the returned context act in an account and a region.
 func inAccount(ctx context.Context, account, region string) context.Context {
 	return metadata.NewOutgoingContext(ctx, metadata.Pairs(envelope.Account, account, envelope.Region, region))
@@ -93,20 +111,20 @@ type Deployment struct {
 func (d Deployment) apply(ctx context.Context, s *start) error {
 	parameters := ssmv1.NewSSMClient(s.Conn)
 	name := fmt.Sprintf("/postern/deployed/%x", sha256.Sum256([]byte(d.Dir+"\n"+d.Command)))
-	found, err := parameters.GetParameters(ctx, &ssmv1.GetParametersRequest{Names: []string{name}})
-	if err != nil {
-		return err
-	}
-	if len(found.GetParameters()) > 0 {
+	// A read of a missing parameter would count as a resource that the deployment has looked for.
+	_, err := parameters.PutParameter(ctx, &ssmv1.PutParameterRequest{Name: &name, Value: new("done"), Type: new("String")})
+	if status.Code(err) == codes.AlreadyExists {
 		s.Say("warning: the deploy command of " + d.File + " does not run again, because this cluster has its resources. " +
 			"To deploy a change, start a cluster without that data.")
 		return nil
+	} else if err != nil {
+		return err
 	}
 	if err := s.Deploy(ctx, d); err != nil {
-		return fmt.Errorf("%s: %w", d.File, err)
+		_, deleteErr := parameters.DeleteParameter(context.WithoutCancel(ctx), &ssmv1.DeleteParameterRequest{Name: &name})
+		return errors.Join(fmt.Errorf("%s: %w", d.File, err), deleteErr)
 	}
-	_, err = parameters.PutParameter(ctx, &ssmv1.PutParameterRequest{Name: &name, Value: new("done"), Type: new("String")})
-	return err
+	return nil
 }
 
 const (

@@ -16,6 +16,7 @@ import (
 	"github.com/posternhq/postern/chaos"
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/cmd/postern/cli/holding"
 	"github.com/posternhq/postern/cmd/postern/cli/with"
 	"github.com/posternhq/postern/deploy/function"
 	"github.com/posternhq/postern/deploy/processes"
@@ -80,7 +81,7 @@ func (c *onCluster) startCluster(ctx context.Context, g *cli.Globals, from strin
 		cli.Fprintf(g.Stderr, "starting a cluster of %s, %s and %s\n",
 			cli.Counted(c.actual.Nodes, "node"), cli.Counted(c.actual.Edges, "edge"), dns)
 	}
-	stop, err := c.Start(ctx, c.actual, dir)
+	stop, err := c.Start(ctx, g, c.actual, dir)
 	if err != nil {
 		return "", nil, errors.Join(err, own.Remove())
 	}
@@ -159,8 +160,8 @@ func (c *onCluster) runningCluster(ctx context.Context, e *experiment.Experiment
 	if err != nil {
 		return actual, err
 	}
-	if slices.Contains(c.Typed, "strict") {
-		return actual, errors.New("--strict and --no-strict apply to a temporary cluster; change a running one with `postern admin settings`")
+	if c.NeedsNewCluster() {
+		return actual, errors.New("--strict, --existing and --other-services apply to a temporary cluster; pass them to `postern cluster up`")
 	}
 	wanted := c.Overrides()
 	// Generated faults suit any cluster.
@@ -210,7 +211,25 @@ func (c *onCluster) layoutFlags() (f flags) {
 	for _, file := range c.With {
 		f = append(f, "--with", file)
 	}
-	return f
+	return append(f, c.AccountFlags()...)
+}
+
+// prepareRunning lets a cluster that others have used recover from their faults, and explains what {{url}} means there.
+func prepareRunning(ctx context.Context, g *cli.Globals, api cli.Client, dir string, e *experiment.Experiment) error {
+	supervisor, err := processes.Find(dir)
+	if err != nil {
+		return err
+	}
+	admin, closeConn, err := api.Admin()
+	if err != nil {
+		return err
+	}
+	defer closeConn()
+	holding.Cluster{Admin: admin, Supervisor: supervisor}.AwaitRecovery(ctx)
+	if e.Client != nil && e.Client.NeedsURL() && g.Output != "json" {
+		cli.Fprintln(g.Stderr, "note: on a running cluster, {{url}} is a built-in API. Your own APIs are in variables such as SHOP_URL.")
+	}
+	return nil
 }
 
 // withURLs adds the variables of the cluster's APIs to a program's environment.

@@ -312,6 +312,11 @@ func (c *onCluster) runOnProcesses(ctx context.Context, g *cli.Globals, text []b
 		return nil, err
 	}
 	defer env.Close()
+	if c.Dir != "" || c.api != nil {
+		if err := prepareRunning(ctx, g, api, cfg.Cluster, cfg.Experiment); err != nil {
+			return nil, err
+		}
+	}
 	cfg.Environment = withURLs(ctx, api, env.Variables.List())
 	cfg.Enter = func(ctx context.Context, place userprogram.Place) (userprogram.Host, error) {
 		shown.say("checking that your program works without a fault")

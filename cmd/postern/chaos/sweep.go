@@ -16,6 +16,7 @@ import (
 	"github.com/posternhq/postern/chaos/experiment"
 	"github.com/posternhq/postern/chaos/sweep"
 	"github.com/posternhq/postern/cmd/postern/cli"
+	"github.com/posternhq/postern/cmd/postern/cli/clusterflags"
 	"github.com/posternhq/postern/cmd/postern/cli/with"
 	"github.com/posternhq/postern/deploy/project"
 	"github.com/posternhq/postern/internal/evidence"
@@ -44,12 +45,13 @@ type sweepCmd struct {
 	ClientCache string   `help:"DNS cache of the client, as for postern vpc exec, such as jvm." placeholder:"CACHE"`
 	Persistent  bool     `help:"Start the program once. It must print a line for each request, which begins with ok or a 2xx status on success."`
 
-	Only        []fault.Kind  `help:"Kinds of failure to try: zone, region, endpoint, target, function, peering or attachment. The default is all." placeholder:"KIND"`
-	Accept      []string      `help:"Failures and doubts to accept, by the names that the sweep prints, such as function:orders." placeholder:"NAME"`
-	MaxRecovery time.Duration `once:"" default:"5m" help:"Longest acceptable recovery time, on the DNS clock."`
-	Interval    time.Duration `help:"Time between two requests. The default is 100ms. For a program, it is twice the time of the first run, from 250ms to 2s." placeholder:"DURATION"`
-	Timeout     time.Duration `help:"Time after which a request has failed. The default is 2s, or 10s for a program." placeholder:"DURATION"`
-	Dir         string        `env:"POSTERN_CLUSTER_DIR" help:"Directory of a cluster of postern cluster up, in place of --api." placeholder:"DIR" type:"path"`
+	Only         []fault.Kind         `help:"Kinds of failure to try: zone, region, endpoint, target, function, peering or attachment. The default is all." placeholder:"KIND"`
+	Accept       []string             `help:"Failures and doubts to accept, by the names that the sweep prints, such as function:orders." placeholder:"NAME"`
+	MaxRecovery  time.Duration        `once:"" default:"5m" help:"Longest acceptable recovery time, on the DNS clock."`
+	Interval     time.Duration        `help:"Time between two requests. The default is 100ms. For a program, it is twice the time of the first run, from 250ms to 2s." placeholder:"DURATION"`
+	Timeout      time.Duration        `help:"Time after which a request has failed. The default is 2s, or 10s for a program." placeholder:"DURATION"`
+	Dir          string               `env:"POSTERN_CLUSTER_DIR" help:"Directory of a cluster of postern cluster up, in place of --api." placeholder:"DIR" type:"path"`
+	Surroundings clusterflags.Account `embed:""`
 
 	// system is set once the files of --with are up.
 	system *project.System
@@ -60,9 +62,14 @@ func (c *sweepCmd) AfterApply(parsed *kong.Context) error {
 	namesCluster := func(step *kong.Path) bool {
 		return step.Flag != nil && !step.Resolved && (step.Flag.Name == "api" || step.Flag.Name == "dir")
 	}
+	describesAccount := func(step *kong.Path) bool {
+		return step.Flag != nil && !step.Resolved && (step.Flag.Name == "existing" || step.Flag.Name == "other-services")
+	}
 	switch {
 	case len(c.With) == 0 && c.From == "":
 		return errors.New("missing flags: --from=CALLER")
+	case len(c.With) == 0 && slices.ContainsFunc(parsed.Path, describesAccount):
+		return errors.New("--existing and --other-services need --with; for a running cluster, pass them to the command that starts it")
 	case len(c.With) > 0 && slices.ContainsFunc(parsed.Path, namesCluster):
 		return errWithRunning
 	}
@@ -73,6 +80,7 @@ func (c *sweepCmd) AfterApply(parsed *kong.Context) error {
 func (c *sweepCmd) startCluster(ctx context.Context, g *cli.Globals) (end func() error, err error) {
 	const dnsSpeed = 30
 	temporary := onCluster{Flag: c.Flag, fileValues: c.Var}
+	temporary.Account = c.Surroundings
 	temporary.actual = experiment.Cluster{Nodes: 1, Edges: experiment.DefaultEdges, DNSProfile: "aws", DNSSpeed: dnsSpeed}
 	if c.Dir, end, err = temporary.startCluster(ctx, g, c.From); err != nil {
 		return nil, err

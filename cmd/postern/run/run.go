@@ -66,7 +66,8 @@ stack. A project deploys with your own tool, and starts your servers (docs/refer
 
 The program and the servers get each API's URL in a variable: SHOP_URL for the API shop, or SHOP_PROD_URL if it has
 several stages. In the program's arguments, {{url}} is the URL of the only stage. The program's AWS clients and postern
-commands call the cluster. If the program fails, the last lines list the requests that were refused or have failed.
+commands call the cluster. If the program fails, the last lines list the requests that were refused or have failed, the APIs that
+it cannot reach, and the servers' last output.
 
 Exit codes:
   the program's  Normally.
@@ -137,7 +138,7 @@ func (c *Command) checkRunning(names []string) error {
 	if len(names) > 0 {
 		return fmt.Errorf("nothing is deployed to a running cluster; use `postern cluster up --with %s`", cli.Word(names[0]))
 	}
-	if c.Keep || !reflect.ValueOf(c.Overrides()).IsZero() || slices.Contains(c.Typed, "strict") {
+	if c.Keep || !reflect.ValueOf(c.Overrides()).IsZero() || c.NeedsNewCluster() {
 		return errors.New("--keep and the cluster's settings apply only to a temporary cluster; leave out --dir and --api")
 	}
 	return nil

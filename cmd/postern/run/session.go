@@ -10,7 +10,6 @@ import (
 	"os/signal"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -62,7 +61,7 @@ func (s *session) run(ctx context.Context) (err error) {
 		return err
 	}
 	s.Dir = filepath.Join(dir, "cluster")
-	end, err := s.Start(ctx, wanted, s.Dir)
+	end, err := s.Start(ctx, s.g, wanted, s.Dir)
 	if err != nil {
 		return err
 	}
@@ -79,8 +78,7 @@ func (s *session) run(ctx context.Context) (err error) {
 // defaultCluster is the smallest cluster, which starts fastest, unless a fault acts on Postern's own processes.
 func (s *session) defaultCluster() experiment.Cluster {
 	for _, f := range s.faults {
-		isOwn := func(target string) bool { return fault.IsOwnName(target) || strings.Contains(target, " ") }
-		if !f.Recorded() && slices.ContainsFunc(slices.Concat(f.On, f.To), isOwn) {
+		if !f.Recorded() && slices.Concat(f.On, f.To).HasOwn() {
 			return experiment.Cluster{DNSProfile: "instant"}
 		}
 	}
@@ -186,6 +184,10 @@ func (s *session) runOnCluster(ctx context.Context) error {
 	})
 	if _, hasFailed := errors.AsType[cli.ExitCode](err); hasFailed && ctx.Err() == nil {
 		s.reportFailedRequests(ctx, began)
+		if s.g.Output != "json" {
+			s.reportUnreachableAPIs(ctx, where)
+			s.reportServerLogs(ctx, began)
+		}
 	}
 	err = cmp.Or(err, s.reportCrashes(ctx, began))
 	if s.g.Output == "json" {

@@ -36,19 +36,21 @@ func describeLabel(v *state.View, kind label.Kind, r *label.Resource) *adminv1.L
 	key := r.Record.GetKey()
 	endpoint := r.Record.GetVpcEndpoint().GetEndpoint()
 	described := &adminv1.Label{
-		Kind:       string(kind),
-		Id:         r.ID,
-		Label:      r.Label,
-		Names:      r.Names(),
-		Account:    key.GetAccount(),
-		Region:     key.GetRegion(),
-		DnsName:    r.Record.GetLoadBalancer().GetBalancer().GetDnsName(),
-		Vpc:        cmp.Or(r.Record.GetSubnet().GetVpcId(), endpoint.GetVpcId()),
-		ServesApis: endpoint.GetServiceName() == partition.EndpointService(key.GetRegion(), "execute-api"),
-		Name:       r.Record.GetRestApi().GetName(),
-		Arn:        r.Record.GetTargetGroup().GetGroup().GetTargetGroupArn(),
+		Kind:          string(kind),
+		Id:            r.ID,
+		Label:         r.Label,
+		Names:         r.Names(),
+		Account:       key.GetAccount(),
+		Region:        key.GetRegion(),
+		DnsName:       r.Record.GetLoadBalancer().GetBalancer().GetDnsName(),
+		Vpc:           cmp.Or(r.Record.GetSubnet().GetVpcId(), endpoint.GetVpcId()),
+		ServesApis:    endpoint.GetServiceName() == partition.EndpointService(key.GetRegion(), "execute-api"),
+		Name:          r.Record.GetRestApi().GetName(),
+		Arn:           r.Record.GetTargetGroup().GetGroup().GetTargetGroupArn(),
+		HasPrivateDns: endpoint.GetPrivateDnsEnabled(),
 	}
 	if kind == label.API {
+		described.Endpoints = r.Record.GetRestApi().GetEndpointConfiguration().GetVpcEndpointIds()
 		for stage := range v.List(statev1.Type_TYPE_STAGE, key.GetAccount(), key.GetRegion(), r.ID+"/") {
 			described.Stages = append(described.Stages, stage.GetStage().GetStageName())
 		}

@@ -23,13 +23,14 @@ import (
 type Layout struct {
 	Nodes           int            `default:"3" help:"Control-plane nodes of the temporary or simulated cluster. These flags override the cluster that an experiment states." placeholder:"N"`
 	Edges           int            `default:"2" help:"Edges of that cluster." placeholder:"N"`
-	DNSProfile      string         `name:"dns-profile" help:"How fast DNS changes propagate in that cluster: instant, fast, aws or hostile. By default they take 100 ms, and answers have a TTL of 2 s." placeholder:"NAME"`
+	DNSProfile      string         `name:"dns-profile" help:"How fast DNS changes propagate in that cluster: instant, fast, aws or hostile. In an experiment, they take 100 ms by default, and answers have a TTL of 2 s." placeholder:"NAME"`
 	DNSProfileFile  string         `name:"dns-profile-file" help:"YAML file with a custom profile, instead of --dns-profile." placeholder:"FILE" type:"path"`
 	DNSSpeed        *float64       `name:"dns-speed" help:"Speed of that cluster's DNS clock: 60 runs a minute in a second. The default is 1." placeholder:"N"`
 	MaxStaleness    []string       `help:"How long that cluster's edges serve without contact to the nodes: 30s for all edges, or edge2=30s for one. 0 means no bound." placeholder:"[EDGE=]DURATION"`
 	ElectionTimeout *time.Duration `help:"How long that cluster's followers wait for a silent leader. The default is 1s." placeholder:"DURATION"`
 	Strict          *bool          `negatable:"" help:"Let that cluster refuse what AWS refuses, which is the default. With --no-strict, it only warns."`
 	cli.FunctionFlags
+	Account
 
 	// Arguments holds the command line.
 	Arguments []string `kong:"-"`
@@ -50,6 +51,11 @@ func (l *Layout) AfterApply(parsed *kong.Context) error {
 		}
 	}
 	return nil
+}
+
+// NeedsNewCluster reports whether the command line has a flag that cannot be compared with a running cluster.
+func (l *Layout) NeedsNewCluster() bool {
+	return slices.ContainsFunc(l.Typed, func(flag string) bool { return flag == "strict" || flag == "existing" || flag == "other-services" })
 }
 
 // CheckLayout returns an error if a flag is out of range.
@@ -128,12 +134,25 @@ func (l *Layout) NewCluster(e *experiment.Experiment) (experiment.Cluster, error
 }
 
 // Start starts a temporary cluster of real processes in a new directory. The function end stops it, and removes that directory.
-func (l *Layout) Start(ctx context.Context, c experiment.Cluster, dir string) (end func() error, err error) {
+func (l *Layout) Start(ctx context.Context, g *cli.Globals, c experiment.Cluster, dir string) (end func() error, err error) {
 	binary, err := os.Executable()
 	if err != nil {
 		return nil, fmt.Errorf("find the postern binary: %w", err)
 	}
+	if err := l.ReadExisting(g); err != nil {
+		return nil, err
+	}
+	l.WarnAboutStacks(g)
 	layout := chaos.LayoutOf(c)
+	layout.OtherServices = l.OtherServices.String()
 	layout.Settings.Strict = l.Strict
-	return chaos.StartTemporaryCluster(ctx, binary, dir, layout, nil)
+	// As under `postern check`, a stack continues past the resources that Postern lacks.
+	layout.Settings.SkipUnknown = new(true)
+	if end, err = chaos.StartTemporaryCluster(ctx, binary, dir, layout, nil); err != nil {
+		return nil, err
+	}
+	if err := l.enter(ctx, g, dir); err != nil {
+		return nil, errors.Join(err, end())
+	}
+	return end, nil
 }

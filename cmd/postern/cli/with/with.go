@@ -29,7 +29,7 @@ type Flag struct {
 
 // VarFlag fills in the placeholders of the files.
 type VarFlag struct {
-	Var []string `env:"-" sep:"none" help:"Replace the placeholder $${NAME} in the definitions, templates and projects with a text, before they are parsed. Repeatable." placeholder:"NAME=VALUE"`
+	Var []string `env:"-" sep:"none" help:"Replace the placeholder $${NAME} in the definitions, templates and projects with a text, before they are parsed, and set the parameter NAME of a template. Repeatable." placeholder:"NAME=VALUE"`
 }
 
 // Flags are --with and --var.
@@ -133,7 +133,7 @@ func (c Cluster) up(ctx context.Context, g *cli.Globals, files *project.Files) (
 	cfg := project.Config{
 		Conn:           conn,
 		Account:        cmp.Or(c.Account, envelope.DefaultAccount),
-		Region:         cmp.Or(user.Region(), c.Region, envelope.DefaultRegion),
+		Region:         cmp.Or(user.SelectedRegion(), c.Region, envelope.DefaultRegion),
 		From:           c.From,
 		Deploy:         c.Deploy,
 		Dir:            dir,
@@ -150,7 +150,7 @@ func (c Cluster) up(ctx context.Context, g *cli.Globals, files *project.Files) (
 	cfg.Environment = user.List()
 	if cfg.Deploy == nil {
 		cfg.Deploy = func(ctx context.Context, d project.Deployment) error {
-			return deployOrFail(ctx, g, sandbox.Config{Endpoint: "http://" + c.API, Account: c.Account, Region: c.Region}, d)
+			return deployOrFail(ctx, g, sandbox.Config{Endpoint: "http://" + c.API, Account: cfg.Account, Region: cfg.Region}, d)
 		}
 	}
 	return files.Up(ctx, cfg)
@@ -159,6 +159,6 @@ func (c Cluster) up(ctx context.Context, g *cli.Globals, files *project.Files) (
 // Announce prints the URLs of a system, which may be nil.
 func Announce(g *cli.Globals, system *project.System) {
 	if system.HasAPI() {
-		cli.Fprintf(g.Stderr, "Deployed:\n  %s\n\n", strings.Join(system.Variables(), "\n  "))
+		cli.Fprintf(g.Stderr, "Deployed:\n  %s\n\n", cli.Lines(strings.Join(system.Variables(), "\n  ")))
 	}
 }

@@ -1,0 +1,127 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/posternhq/postern/internal/aws/clientenv"
+)
+
+// The tests of this file run real processes, but need no other program than a shell. test/project has the long tests.
+
+const stockDefinition = `{"openapi": "3.0.1", "info": {"title": "stock"}, "paths": {"/items": {"get": {"responses": {"200": {}},
+	"x-amazon-apigateway-integration": {"type": "mock", "requestTemplates": {"application/json": "{\"statusCode\": 200}"},
+	"responses": {"default": {"statusCode": "200", "responseTemplates": {"application/json": "12 left"}}}}}}}}`
+
+// wantFromShell runs a script beside a project, and matches its output and the last line "exit CODE" with a pattern.
+func wantFromShell(t *testing.T, script, pattern string) {
+	t.Helper()
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"stock.json":   stockDefinition,
+		"project.yaml": "load: stock.json\nservers: {orders: {run: test-server, port: 80}}",
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	shell := exec.CommandContext(t.Context(), "sh", "-c", script)
+	shell.Dir = dir
+	environment := clientenv.Parse(os.Environ())
+	environment.DeletePrefixes("AWS_", "POSTERN_")
+	shell.Env = append(environment.List(), "HOME="+t.TempDir(), "XDG_CACHE_HOME="+dir)
+	shell.WaitDelay = time.Minute
+	out, err := shell.CombinedOutput()
+	got := fmt.Sprintf("%sexit %d", out, shell.ProcessState.ExitCode())
+	if !regexp.MustCompile("(?s)" + pattern + "$").MatchString(got) {
+		t.Errorf("%s\ngot %v:\n%s\nwant %s", script, err, got, pattern)
+	}
+}
+
+func TestRunOnATemporaryCluster(t *testing.T) {
+	for name, c := range map[string]struct{ script, want string }{
+		"a passing program": {
+			`mv project.yaml postern.yaml; export OWN=${TMPDIR:-/tmp}
+			postern run -- sh -c 'test-client $STOCK_URL/items http://orders.internal/ && test $TMPDIR = $OWN && postern cluster status'`,
+			`12 left\nserved\n.*n1 .*orders-1 .*exit 0`,
+		},
+		"a failing program": {
+			`postern run stock.json --fault 'api stock status 503' -- test-client '{{url}}/items'`,
+			`1 hit\n\npostern: 1 request got an error:\n.*GET /test/items  503 .*fault: api stock status 503.*exit 3`,
+		},
+		"faults without hits": {
+			`postern -o json run stock.json --fault 'api stock reset' --fault 'calls s3 down' -- echo own 2>/dev/null`,
+			`^\{"faults":\[\{.*api stock reset.*calls s3 down.*"passed":false\}\nexit 1`,
+		},
+		"a server that exits": {
+			`postern run project.yaml -- sh -c 'test-client http://orders.internal/exit
+				until postern cluster status | grep -q "orders-1.*ended"; do sleep 0.1; done'`,
+			`orders-1 has exited by itself: .*out of stock.*exit 1`,
+		},
+		"a server that does not start": {
+			`echo 'servers: {a: {run: echo broken; exit 4, port: 80}}' >p.yaml; postern run p.yaml -- true`,
+			`the server a-1 has not started: .*broken.*exit 2`,
+		},
+		"a deployment that fails": {`echo 'deploy: exit 4' >p.yaml; postern run p.yaml -- true`, `exit code 4, so nothing else.*exit 2`},
+		"an edge that nobody needs": {
+			`postern run stock.json --nodes 1 --fault 'process edge2 kill' -- true`, `no hits.*exit 1`,
+		},
+		"a server that is killed": {
+			`postern run project.yaml --fault 'process orders kill' -- true
+			postern run project.yaml --fault 'process orders-1 kill' -- sh -c '! test-client http://orders.internal/'`,
+			`no hits: no request or connection has led to the server.*kill: 1 hit\nexit 0`,
+		},
+		"the causes of a failure": {
+			`cat >t.yaml <<-END
+			Parameters: {Name: {Type: String}}
+			Resources:
+			  Table: {Type: AWS::DynamoDB::Table}
+			  Api: {Type: AWS::ApiGateway::RestApi, Properties: {Body: $(cat stock.json), EndpointConfiguration: {Types: [PRIVATE]},
+			    Policy: {Statement: {Effect: Allow, Principal: "*", Action: "*", Resource: "*"}}}}
+			  Deployment: {Type: AWS::ApiGateway::Deployment, Properties: {RestApiId: !Ref Api, StageName: !Ref Name}}
+			END
+			echo 'servers: {orders: {run: test-server, port: 80}}' >p.yaml
+			postern run t.yaml p.yaml --var Name=v1 -- test-client http://orders.internal/ '{{url}}'`,
+			`left out Table.*cannot reach https://\S+/v1. It stops at name: .*the last output of orders-1:\n  serving /\nexit 3`,
+		},
+		"an existing network, and a profile for AWS": {
+			`echo '{"Vpcs": [{"VpcId": "vpc-0aaaabbbbccccdddd", "CidrBlock": "10.40.0.0/16", "OwnerId": "444455556666", "Region": "eu-west-1"}]}' >a.json
+			postern run --existing a.json -- sh -c 'echo $AWS_ACCESS_KEY_ID $AWS_REGION'
+			printf '[profile p]\nregion=eu-north-1\nendpoint_url=http://127.0.0.1:1\nrole_arn=arn:aws:iam::444455556666:role/r\nsource_profile=s\n' >config
+			printf '[profile s]\naws_access_key_id=AKIAMADEUP0000000000\naws_secret_access_key=s\n' >>config
+			AWS_CONFIG_FILE=config AWS_PROFILE=p postern run stock.json -- sh -c 'echo $AWS_ACCESS_KEY_ID $STOCK_URL'`,
+			`444455556666 eu-west-1\ntest \S+eu-north-1\S+\nexit 0`,
+		},
+		"a missing program": {`postern run stock.json -- ./missing`, `exit 127`},
+		"no program":        {`postern run stock.json -- ./stock.json`, `exit 126`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			wantFromShell(t, c.script, c.want)
+		})
+	}
+}
+
+func TestRunOnARunningCluster(t *testing.T) {
+	t.Parallel()
+	wantFromShell(t, `set -e
+		trap 'postern cluster down --dir lab >/dev/null' EXIT
+		AWS_ACCESS_KEY_ID=444455556666 postern cluster up --dir lab --ports auto --nodes 1 --edges 1 --dns-profile instant --with project.yaml
+		export AWS_ACCESS_KEY_ID=444455556666
+		run() { postern run --dir lab "$@" || echo "exit $?"; }
+		run --fault 'process edge1 pause' -- true
+		run --fault 'zone us-west-2c down' -- true
+		run --fault 'process edge1 kill' -- test-client http://orders.internal/
+		run -- test-client '{{url}}/first' http://orders.internal/exit
+		until postern cluster status --dir lab | grep -q 'orders-1.*ended'; do sleep 0.1; done
+		echo later runs
+		run -- test-client '{{url}}/items' '{{url}}/second'
+		run -- true`,
+		`Deployed:\n  STOCK_URL=.*no hits.*exit 1\n.*no connection has depended on it.*exit 1\nserved\n[^\n]*no hits.*exit 1\n.*`+
+			`later runs\n12 left\n[^\n]*\n\npostern: 1 request got an error:\n[^\n]*/second[^\n]*\nexit 3\nexit 0`)
+}
