@@ -46,3 +46,44 @@ func TestOwnDelayExcusesOnlyWhatItExplains(t *testing.T) {
 		}
 	}
 }
+
+// For ten seconds, a request is sent each second. The machine stands still during the fifth and sixth.
+func TestStandstillExcusesARateOrARecovery(t *testing.T) {
+	s := &Set{Epoch: time.Now()}
+	for i := range int64(10) {
+		s.Add(history.Line{Kind: history.UserRequest, Target: history.AtClient, Outcome: history.OK, Call: i * 1e6, Return: (i + 1) * 1e6})
+	}
+	const second = 1e6
+	d := s.OwnDelay(nil, []machine.Standstill{{From: s.Epoch.Add(4 * time.Second), To: s.Epoch.Add(6 * time.Second)}}, "")
+	d.faults = []Fault{{Periods: map[experiment.Period]calls.Window{
+		experiment.PeriodBefore: {From: 0, To: 3 * second},
+		experiment.PeriodDuring: {From: 0, To: 10 * second},
+		experiment.PeriodAfter:  {From: 20 * second, To: 30 * second},
+	}}}
+	above := func(limit float64) func(float64) bool { return func(rate float64) bool { return rate > limit } }
+	below := func(limit float64) func(float64) bool { return func(ms float64) bool { return ms < limit } }
+	recovery := &experiment.Postern{Calls: calls.Own, CallRecovery: true}
+	queued := s.OwnDelay(nil, nil, requestclass.LimitOfCluster)
+	for name, c := range map[string]struct {
+		why       string
+		isExcused bool
+	}{
+		"a rate that it explains":      {d.ExcuseRate(experiment.PeriodDuring, 1, above(1.2)), true},
+		"a rate that is low anyway":    {d.ExcuseRate(experiment.PeriodDuring, 1, above(1.3)), false},
+		"a rate before it":             {d.ExcuseRate(experiment.PeriodBefore, 1, above(0)), false},
+		"a rate without requests":      {d.ExcuseRate(experiment.PeriodAfter, 0, above(1)), false},
+		"a rate with queued calls":     {queued.ExcuseRate(experiment.PeriodDuring, 1, above(2)), true},
+		"a recovery that it explains":  {d.Excuse(recovery, 3000, below(1500)), true},
+		"a recovery that is slow":      {d.Excuse(recovery, 9000, below(1500)), false},
+		"errors with queued calls":     {queued.Excuse(&experiment.Postern{Calls: calls.Own}, 50, below(1)), false},
+		"writes with queued calls":     {queued.Excuse(&experiment.Postern{Calls: "writes", Quantile: 1}, 50, below(1)), false},
+		"a figure without requests":    {d.Excuse(&experiment.Postern{CallRecovery: true}, 1, below(1)), false},
+		"a latency in another period":  {d.Excuse(&experiment.Postern{Calls: calls.Own, Quantile: 1, Period: experiment.PeriodBefore}, 0, below(2000)), false},
+		"a latency under another step": {d.Excuse(&experiment.Postern{Calls: calls.Own, Quantile: 1, Period: experiment.PeriodDuring, Step: "other"}, 0, below(2000)), false},
+		"a latency under this step":    {d.Excuse(&experiment.Postern{Calls: calls.Own, Quantile: 1, Period: experiment.PeriodDuring}, 0, below(2000)), true},
+	} {
+		if (c.why != "") != c.isExcused {
+			t.Errorf("%s: got %q", name, c.why)
+		}
+	}
+}

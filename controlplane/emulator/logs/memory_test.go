@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -73,5 +74,29 @@ func TestEachAcknowledgedEventIsStoredOnce(t *testing.T) {
 		if len(stored) != 2*calls || len(origins) != 2*calls {
 			t.Errorf("seed %d: got %d entries of %d origins, want %d", seed, len(stored), len(origins), 2*calls)
 		}
+	}
+}
+
+func TestDamagedFileYieldsItsIntactFrames(t *testing.T) {
+	frame := func(call string) string {
+		encoded, _ := framesOf([]*entry{{origin: origin{call, 0}}})
+		return string(encoded)
+	}
+	for name, rest := range map[string]string{
+		"zeros":           "\x00\x00\x00\x00\x00\x00\x00\x00" + frame("later"),
+		"a flipped bit":   strings.Replace(frame("later"), "later", "lader", 1),
+		"a missing end":   frame("later")[:frameHeader+1],
+		"a longer remain": strings.Repeat("\xff", len(frame("new"))) + frame("later"),
+	} {
+		r := &Replica{File: filepath.Join(t.TempDir(), "events")}
+		restarted := &Replica{File: r.File}
+		err := errors.Join(os.WriteFile(r.File, []byte(frame("old")+rest), 0o600), r.Load())
+		err = errors.Join(err, r.keep([]*entry{{serial: 1, origin: origin{"new", 0}}}), restarted.Load())
+		if stored, _ := restarted.events.all(); len(stored) != 2 || err != nil {
+			t.Errorf("after %s, got %d entries and %v, want the old and the new one", name, len(stored), err)
+		}
+	}
+	if err := (&Replica{File: filepath.Join(t.TempDir(), "missing")}).Load(); err != nil {
+		t.Errorf("a new node: %v", err)
 	}
 }

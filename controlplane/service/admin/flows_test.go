@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -86,5 +87,35 @@ func TestFlowFailsOnlyIfUsedDuringAnOutage(t *testing.T) {
 	flows := ok(l.ListFlows(l.Ctx(), &adminv1.ListFlowsRequest{})).GetFlows()
 	if len(flows) != 2 || flows[0].FailedMsAgo == nil || flows[1].FailedMsAgo != nil {
 		t.Errorf("got %v, want a busy flow that has failed, and an idle one that has not", flows)
+	}
+}
+
+func TestWhatDropsANewConnection(t *testing.T) {
+	l := newLab(t)
+	l.Cluster.Put(t, state.NewRecord(state.SettingsKey(), &statev1.Settings{Strict: true}))
+	vpc := l.VPCWithDNS("10.1.0.0/16")
+	subnet := l.Subnet(vpc, "10.1.1.0/24", "us-west-2a").GetSubnetId()
+	closed := ok(l.CreateSecurityGroup(l.Ctx(), &ec2v1.CreateSecurityGroupRequest{GroupName: new("g"), GroupDescription: new("g"), VpcId: &vpc}))
+	host := func(groups ...string) string {
+		created := ok(l.CreateNetworkInterface(l.Ctx(), &ec2v1.CreateNetworkInterfaceRequest{SubnetId: &subnet, Groups: groups}))
+		return created.GetNetworkInterface().GetPrivateIpAddress()
+	}
+	client, cache, other, guarded := host(), host(), host(), host(closed.GetGroupId())
+	l.Cluster.Put(t, state.NewRecord(state.Key{Type: statev1.Type_TYPE_SERVER, ID: "s"}, &statev1.Server{Name: "cache", VpcId: vpc, Address: cache}))
+	l.putOutage(t, &outagev1.Outage{Server: "cache"}, 0)
+	for _, c := range []struct{ from, to, want string }{
+		{client, other, ""},
+		{client, cache, "the test's outage"},
+		{client, guarded, "ingress rules sg-"},
+		{client, "127.0.0.1", "no way out"},
+		{client, "10.1.1.200", ""},
+		{"10.1.1.200", guarded, ""},
+	} {
+		request := &adminv1.CheckFlowsRequest{AreNew: true}
+		request.Flows = []*adminv1.Flow{{Kind: flow.Connection, Vpc: vpc, SourceAddress: c.from, Address: c.to, Port: 80}}
+		response := ok(l.CheckFlows(l.Ctx(), request))
+		if got := response.GetFaults()[0] + response.GetObstacles()[0]; !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("from %s to %s: got %q, want %q", c.from, c.to, got, c.want)
+		}
 	}
 }
