@@ -62,25 +62,39 @@ func TestStandstillExcusesARateOrARecovery(t *testing.T) {
 	}}}
 	above := func(limit float64) func(float64) bool { return func(rate float64) bool { return rate > limit } }
 	below := func(limit float64) func(float64) bool { return func(ms float64) bool { return ms < limit } }
+	d.faults[0].Name = "own"
+	d.faults = append(d.faults, Fault{Name: "other"})
+	latency := func(period experiment.Period, step string) *experiment.Postern {
+		return &experiment.Postern{Calls: calls.Own, Quantile: 1, Period: period, Step: step}
+	}
+	frozen := s.OwnDelay(nil, []machine.Standstill{{From: s.Epoch, To: s.Epoch.Add(time.Minute)}}, "")
+	frozen.faults = d.faults
 	recovery := &experiment.Postern{Calls: calls.Own, CallRecovery: true}
 	queued := s.OwnDelay(nil, nil, requestclass.LimitOfCluster)
 	for name, c := range map[string]struct {
 		why       string
 		isExcused bool
 	}{
-		"a rate that it explains":      {d.ExcuseRate(experiment.PeriodDuring, 1, above(1.2)), true},
-		"a rate that is low anyway":    {d.ExcuseRate(experiment.PeriodDuring, 1, above(1.3)), false},
-		"a rate before it":             {d.ExcuseRate(experiment.PeriodBefore, 1, above(0)), false},
-		"a rate without requests":      {d.ExcuseRate(experiment.PeriodAfter, 0, above(1)), false},
-		"a rate with queued calls":     {queued.ExcuseRate(experiment.PeriodDuring, 1, above(2)), true},
-		"a recovery that it explains":  {d.Excuse(recovery, 3000, below(1500)), true},
-		"a recovery that is slow":      {d.Excuse(recovery, 9000, below(1500)), false},
-		"errors with queued calls":     {queued.Excuse(&experiment.Postern{Calls: calls.Own}, 50, below(1)), false},
-		"writes with queued calls":     {queued.Excuse(&experiment.Postern{Calls: "writes", Quantile: 1}, 50, below(1)), false},
-		"a figure without requests":    {d.Excuse(&experiment.Postern{CallRecovery: true}, 1, below(1)), false},
-		"a latency in another period":  {d.Excuse(&experiment.Postern{Calls: calls.Own, Quantile: 1, Period: experiment.PeriodBefore}, 0, below(2000)), false},
-		"a latency under another step": {d.Excuse(&experiment.Postern{Calls: calls.Own, Quantile: 1, Period: experiment.PeriodDuring, Step: "other"}, 0, below(2000)), false},
-		"a latency under this step":    {d.Excuse(&experiment.Postern{Calls: calls.Own, Quantile: 1, Period: experiment.PeriodDuring}, 0, below(2000)), true},
+		"a rate that it explains":            {d.ExcuseRate(experiment.PeriodDuring, 1, above(1.2)), true},
+		"a rate that is low anyway":          {d.ExcuseRate(experiment.PeriodDuring, 1, above(1.3)), false},
+		"a rate before it":                   {d.ExcuseRate(experiment.PeriodBefore, 1, above(0)), false},
+		"a rate without requests":            {d.ExcuseRate(experiment.PeriodAfter, 0, above(1)), false},
+		"a rate with queued calls":           {queued.ExcuseRate(experiment.PeriodDuring, 1, above(2)), true},
+		"a recovery that it explains":        {d.Excuse(recovery, 3000, below(1500)), true},
+		"a recovery that is slow":            {d.Excuse(recovery, 9000, below(1500)), false},
+		"errors with queued calls":           {queued.Excuse(&experiment.Postern{Calls: calls.Own}, 50, below(1)), false},
+		"writes with queued calls":           {queued.Excuse(&experiment.Postern{Calls: "writes", Quantile: 1}, 50, below(1)), false},
+		"a latency before it":                {d.Excuse(latency(experiment.PeriodBefore, ""), 0, below(2000)), false},
+		"a latency under any step":           {d.Excuse(latency(experiment.PeriodDuring, ""), 0, below(2000)), true},
+		"a latency under this step":          {d.Excuse(latency(experiment.PeriodDuring, "own"), 0, below(2000)), true},
+		"a latency under another step":       {d.Excuse(latency(experiment.PeriodDuring, "other"), 0, below(2000)), false},
+		"a latency of all clients":           {d.Excuse(&experiment.Postern{Calls: "all", Quantile: 1}, 0, below(2000)), true},
+		"a latency of other clients":         {d.Excuse(&experiment.Postern{Calls: "writes", Quantile: 1}, 0, below(2000)), false},
+		"errors that are within their limit": {d.Excuse(&experiment.Postern{Calls: calls.Own}, 0, below(1)), true},
+		"a slow recovery without errors":     {d.Excuse(recovery, 9000, below(1)), false},
+		"a period in which nothing has run":  {frozen.ExcuseRate(experiment.PeriodDuring, 0, above(1)), true},
+		"no delays":                          {OwnDelay{}.Excuse(latency("", ""), 0, below(2000)), false},
+		"a figure without requests":          {d.Excuse(&experiment.Postern{CallRecovery: true}, 1, below(1)), false},
 	} {
 		if (c.why != "") != c.isExcused {
 			t.Errorf("%s: got %q", name, c.why)

@@ -38,7 +38,7 @@ func (b *Benchmark) avoidConstantBaseline() error {
 	if err != nil || !slices.Contains(old, true) {
 		return err
 	}
-	isUnlike := c.IsBaseline && !isCompared
+	isUnlike := !isCompared
 	for _, s := range b.subjects[1:] {
 		constant, err := s.constantRequests()
 		if err != nil {

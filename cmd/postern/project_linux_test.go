@@ -97,6 +97,18 @@ func TestRunOnATemporaryCluster(t *testing.T) {
 			AWS_CONFIG_FILE=config AWS_PROFILE=p postern run stock.json -- sh -c 'echo $AWS_ACCESS_KEY_ID $STOCK_URL'`,
 			`444455556666 eu-west-1\ntest \S+eu-north-1\S+\nexit 0`,
 		},
+		"a file beside a project": {`echo 'deploy: exit 4' >postern.yaml; postern run stock.json -- false`, `^exit 1`},
+		"a cluster that is kept": {
+			`postern run stock.json --keep --fault 'api stock down' -- true 2>out & run=$!
+			until grep -q Ctrl-C out; do sleep 0.05; done
+			kill $run; cat out; wait $run`,
+			`the program must be affected.*runs until you press Ctrl-C.*exit 1`,
+		},
+		"a server that exits before the program": {
+			`echo 'servers: {a: {run: test-server, port: 80}, b: {run: "test-client http://a.internal/exit; sleep 1; test-server", port: 80}}' >p.yaml
+			postern run p.yaml -- sh -c 'until postern cluster status | grep -q "a-1.*ended"; do sleep 0.1; done'`,
+			`a-1 has exited by itself.*exit 1`,
+		},
 		"a missing program": {`postern run stock.json -- ./missing`, `exit 127`},
 		"no program":        {`postern run stock.json -- ./stock.json`, `exit 126`},
 	} {
@@ -115,13 +127,15 @@ func TestRunOnARunningCluster(t *testing.T) {
 		export AWS_ACCESS_KEY_ID=444455556666
 		run() { postern run --dir lab "$@" || echo "exit $?"; }
 		run --fault 'process edge1 pause' -- true
+		run --fault 'process n1 pause' --min-hits 1 -- echo a node
 		run --fault 'zone us-west-2c down' -- true
 		run --fault 'process edge1 kill' -- test-client http://orders.internal/
 		run -- test-client '{{url}}/first' http://orders.internal/exit
 		until postern cluster status --dir lab | grep -q 'orders-1.*ended'; do sleep 0.1; done
 		echo later runs
 		run -- test-client '{{url}}/items' '{{url}}/second'
-		run -- true`,
-		`Deployed:\n  STOCK_URL=.*no hits.*exit 1\n.*no connection has depended on it.*exit 1\nserved\n[^\n]*no hits.*exit 1\n.*`+
+		api=$(postern run --dir lab -- sh -c 'echo $POSTERN_API')
+		postern run --api $api -- true`,
+		`Deployed:\n  STOCK_URL=.*no hits.*exit 1\na node\n[^\n]*1 hit\n[^\n]*no connection has depended on it.*exit 1\nserved\n[^\n]*no hits.*exit 1\n.*`+
 			`later runs\n12 left\n[^\n]*\n\npostern: 1 request got an error:\n[^\n]*/second[^\n]*\nexit 3\nexit 0`)
 }

@@ -130,3 +130,24 @@ func TestHoldingAddsUpItsHits(t *testing.T) {
 		})
 	}
 }
+
+func TestCountOfReports(t *testing.T) {
+	for _, c := range []struct {
+		reports      []*adminv1.DnsFault
+		hits         int64
+		isIncomplete bool
+	}{
+		{[]*adminv1.DnsFault{{}, {Hits: new(int64(2)), HitsByProcess: map[int64]int64{1: 2}}}, 2, false},
+		{[]*adminv1.DnsFault{{Hits: new(int64(2)), HitsByProcess: map[int64]int64{1: 2}}, {}}, 2, true},
+		{[]*adminv1.DnsFault{{Hits: new(int64(3))}}, 3, false},
+		{[]*adminv1.DnsFault{{HitsIncomplete: true}}, 0, true},
+	} {
+		counted := count{byProcess: map[int64]int64{}}
+		for _, report := range c.reports {
+			counted.add(report)
+		}
+		if hits := counted.byProcess[0] + counted.byProcess[1]; hits != c.hits || counted.isIncomplete != c.isIncomplete {
+			t.Errorf("%v: got %+v", c.reports, counted)
+		}
+	}
+}

@@ -38,3 +38,20 @@ func TestEndpointIsReusedUnlessItIsBeingDeleted(t *testing.T) {
 		}
 	}
 }
+
+func TestOtherEndpointsAreNotReused(t *testing.T) {
+	const service = "com.amazonaws.us-west-2.execute-api"
+	for _, listed := range []*ec2v1.VpcEndpoint{
+		{VpcId: new("vpc-2"), ServiceName: new(service), PrivateDnsEnabled: new(true)},
+		{VpcId: new("vpc-1"), ServiceName: new("com.amazonaws.us-west-2.s3"), PrivateDnsEnabled: new(true)},
+		{VpcId: new("vpc-1"), ServiceName: new(service)},
+	} {
+		wanted := Endpoint{Region: "us-west-2", Subnets: []*ec2v1.Subnet{{VpcId: new("vpc-1")}}}
+		if got, err := EnsureEndpoint(t.Context(), oneEndpoint{listed: listed}, wanted); got.GetVpcEndpointId() != "vpce-new" {
+			t.Errorf("beside %v: got %v and %v", listed, got, err)
+		}
+	}
+	if _, err := EnsureEndpoint(t.Context(), oneEndpoint{}, Endpoint{}); err == nil {
+		t.Error("an account without a default VPC gets an endpoint")
+	}
+}

@@ -58,6 +58,12 @@ func TestURLNeedsNoPrivateDNSThatIsMissing(t *testing.T) {
 	}
 }
 
+func TestNamesFromATitle(t *testing.T) {
+	if id, variable := idOf("a-z:0/9{é}"), variableName("a-z:0/9{é}_URL"); id != "az09000000" || variable != "A_Z_0_9_URL" {
+		t.Errorf("got %s and %s", id, variable)
+	}
+}
+
 func TestWhereAReplicaRuns(t *testing.T) {
 	all := resources{
 		{Kind: "vpc", Id: "vpc-1", Label: "app"},

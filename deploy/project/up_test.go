@@ -191,7 +191,11 @@ func TestWhichReplicasMustListen(t *testing.T) {
 	if program.MustListen() || !(Replica{}).MustListen() {
 		t.Error("at first, only a project's server must listen")
 	}
+	damaged := Replica{RecordFile: "up.go"}
 	var cfg vpcserver.Config
+	if damaged.Configure(t.Context(), &cfg, nil, nil); cfg.Former != nil {
+		t.Errorf("a damaged file has the registration %v", cfg.Former)
+	}
 	program.Configure(t.Context(), &cfg, nil, func(err error) { t.Error(err) })
 	cfg.Registered(&statev1.Server{})
 	if _, err := os.Stat(program.RecordFile); err != nil || !program.MustListen() {

@@ -47,7 +47,7 @@ func (r *Replica) Load() error {
 	for len(frames) >= frameHeader {
 		length := frameHeader + int64(binary.BigEndian.Uint32(frames))
 		var batch clusterv1.KeepLogEntriesRequest
-		if length == frameHeader || length > int64(len(frames)) ||
+		if length > int64(len(frames)) ||
 			crc32.ChecksumIEEE(frames[frameHeader:length]) != binary.BigEndian.Uint32(frames[4:]) ||
 			proto.Unmarshal(frames[frameHeader:length], &batch) != nil {
 			break

@@ -79,11 +79,11 @@ func TestEachAcknowledgedEventIsStoredOnce(t *testing.T) {
 
 func TestDamagedFileYieldsItsIntactFrames(t *testing.T) {
 	frame := func(call string) string {
-		encoded, _ := framesOf([]*entry{{origin: origin{call, 0}}})
+		encoded, _ := framesOf([]*entry{{serial: int64(len(call)), origin: origin{call, 0}}})
 		return string(encoded)
 	}
 	for name, rest := range map[string]string{
-		"zeros":           "\x00\x00\x00\x00\x00\x00\x00\x00" + frame("later"),
+		"zeros":           "\x00\x00\x00\x00\x00\x00\x00\x00\x00",
 		"a flipped bit":   strings.Replace(frame("later"), "later", "lader", 1),
 		"a missing end":   frame("later")[:frameHeader+1],
 		"a longer remain": strings.Repeat("\xff", len(frame("new"))) + frame("later"),

@@ -60,7 +60,7 @@ func (e *entity) principalARN() string {
 
 // replacePrincipal adds to txn the replacement of a principal in all resource-based policies. own is the principal's record.
 func replacePrincipal(v *state.View, txn *statev1.Txn, own *statev1.Record, arn, successor string) {
-	if arn == successor || arn == "" {
+	if arn == "" {
 		return
 	}
 	for _, holder := range policyHolders {

@@ -45,11 +45,18 @@ func TestEveryKindOfPolicyLosesADeletedPrincipal(t *testing.T) {
 	for kind, value := range values {
 		stored.Puts = append(stored.Puts, state.NewRecord(state.Key{Type: kind, Account: "444455556666", ID: "a"}, value))
 	}
+	own := state.NewRecord(state.Key{Type: statev1.Type_TYPE_ROLE, ID: "own"}, &statev1.Role{TrustPolicy: text})
+	unrelated := state.NewRecord(state.Key{Type: statev1.Type_TYPE_ROLE, ID: "b"}, &statev1.Role{TrustPolicy: `{"Principal":{"AWS":""}}.`})
+	permissions := []*statev1.Permission{{Statement: text}, {Statement: "{}"}}
+	stored.Puts = append(stored.Puts, own, unrelated)
+	stored.Puts = append(stored.Puts, state.NewRecord(state.Key{Type: statev1.Type_TYPE_FUNCTION, ID: "b"}, &statev1.Function{Permissions: permissions}))
 	store := state.New()
 	store.Apply(1, []*statev1.Txn{stored})
 	txn := &statev1.Txn{}
-	replacePrincipal(store.View(), txn, nil, user, "AIDA1")
-	if len(txn.GetPuts()) != len(values) || len(txn.GetGuards()) != len(values) || strings.Contains(txn.String(), "clerk") {
-		t.Errorf("got %v, want %d records without the user's name", txn, len(values))
+	// A group has no ARN as a principal.
+	replacePrincipal(store.View(), txn, nil, "", "AGPA1")
+	replacePrincipal(store.View(), txn, store.View().Get(state.KeyOf(own.GetKey())), user, "AIDA1")
+	if want := len(values) + 1; len(txn.GetPuts()) != want || len(txn.GetGuards()) != want || strings.Contains(txn.String(), "clerk") {
+		t.Errorf("got %v, want %d records without the user's name", txn, want)
 	}
 }

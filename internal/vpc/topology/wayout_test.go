@@ -61,25 +61,26 @@ func TestWayOut(t *testing.T) {
 		edits []func(*scene)
 		want  string
 	}{
-		"no route":            {nil, "no route to the internet: add a route to a NAT gateway"},
-		"a public subnet":     {[]func(*scene){isPublic("a1")}, "passes from invalid IP"},
-		"a NAT gateway":       {[]func(*scene){nat}, "passes from 198.18.0.1"},
-		"a NAT instance":      {[]func(*scene){hasNATInstance}, "passes from 198.18.0.2"},
-		"a hub":               {[]func(*scene){throughHub}, "passes from 198.18.0.1"},
-		"a VPN":               {[]func(*scene){leaves("a1", &ec2v1.Route{GatewayId: new("vgw-1")})}, "vgw-1 to your own network"},
-		"a function":          {[]func(*scene){isPublic("a1"), clientIs(Function)}, "a function has no public address"},
-		"no egress rule":      {[]func(*scene){isPublic("a1"), clientHas()}, "fails at egress rules"},
-		"a closed NAT":        {[]func(*scene){nat, closed("a3", in)}, "fails at network ACLs"},
-		"a closed hub":        {[]func(*scene){throughHub, closed("b3", in)}, "fails at network ACLs"},
-		"a foreign hub":       {[]func(*scene){throughHub, closed("b3", in), foreignHub}, "network ACLs in account other"},
-		"a peering":           {[]func(*scene){leaves("a1", &ec2v1.Route{VpcPeeringConnectionId: new("pcx-1")})}, "does not carry this traffic"},
-		"real addresses":      {[]func(*scene){nat, func(s *scene) { s.a.LoopbackOctet = 0 }}, "passes from invalid IP"},
-		"an isolated NAT":     {[]func(*scene){nat, func(s *scene) { s.a.Subnets["a3"].RouteTable = "" }}, "a3 has no route to the internet."},
-		"a NAT in a loop":     {[]func(*scene){nat, func(s *scene) { s.a.Subnets["a3"].RouteTable = "a1" }}, "whose route leads back to it"},
-		"a deleted NAT":       {[]func(*scene){nat, func(s *scene) { s.a.RouteTables["a1"].Routes[0].State = new("blackhole") }}, "→ nat-1 is a blackhole"},
-		"a hub without it":    {[]func(*scene){throughHub, func(s *scene) { delete(s.hub.Tables["t"].Routes, everywhere) }}, "has no route from a"},
-		"an isolated hub":     {[]func(*scene){throughHub, func(s *scene) { s.b.Subnets["b2"].RouteTable = "" }}, "b2 has no route to the internet."},
-		"a hub without a NAT": {[]func(*scene){throughHub, isPublic("b2")}, "igw-1: does not carry this traffic"},
+		"no route":                 {nil, "no route to the internet: add a route to a NAT gateway"},
+		"a public subnet":          {[]func(*scene){isPublic("a1")}, "passes from invalid IP"},
+		"a NAT gateway":            {[]func(*scene){nat}, "passes from 198.18.0.1"},
+		"a NAT instance":           {[]func(*scene){hasNATInstance}, "passes from 198.18.0.2"},
+		"a hub":                    {[]func(*scene){throughHub}, "passes from 198.18.0.1"},
+		"a VPN":                    {[]func(*scene){leaves("a1", &ec2v1.Route{GatewayId: new("vgw-1")})}, "vgw-1 to your own network"},
+		"a function":               {[]func(*scene){isPublic("a1"), clientIs(Function)}, "a function has no public address"},
+		"no egress rule":           {[]func(*scene){isPublic("a1"), clientHas()}, "fails at egress rules"},
+		"no egress rule for a NAT": {[]func(*scene){nat, clientHas()}, "fails at egress rules"},
+		"a closed NAT":             {[]func(*scene){nat, closed("a3", in)}, "fails at network ACLs"},
+		"a closed hub":             {[]func(*scene){throughHub, closed("b3", in)}, "fails at network ACLs"},
+		"a foreign hub":            {[]func(*scene){throughHub, closed("b3", in), foreignHub}, "network ACLs in account other"},
+		"a peering":                {[]func(*scene){leaves("a1", &ec2v1.Route{VpcPeeringConnectionId: new("pcx-1")})}, "does not carry this traffic"},
+		"real addresses":           {[]func(*scene){nat, func(s *scene) { s.a.LoopbackOctet = 0 }}, "passes from invalid IP"},
+		"an isolated NAT":          {[]func(*scene){nat, func(s *scene) { s.a.Subnets["a3"].RouteTable = "" }}, "a3 has no route to the internet."},
+		"a NAT in a loop":          {[]func(*scene){nat, func(s *scene) { s.a.Subnets["a3"].RouteTable = "a1" }}, "whose route leads back to it"},
+		"a deleted NAT":            {[]func(*scene){nat, func(s *scene) { s.a.RouteTables["a1"].Routes[0].State = new("blackhole") }}, "→ nat-1 is a blackhole"},
+		"a hub without it":         {[]func(*scene){throughHub, func(s *scene) { delete(s.hub.Tables["t"].Routes, everywhere) }}, "has no route from a"},
+		"an isolated hub":          {[]func(*scene){throughHub, func(s *scene) { s.b.Subnets["b2"].RouteTable = "" }}, "b2 has no route to the internet."},
+		"a hub without a NAT":      {[]func(*scene){throughHub, isPublic("b2")}, "igw-1: does not carry this traffic"},
 		"a private instance": {
 			[]func(*scene){isPublic("a1"), func(s *scene) { s.a.Interfaces["10.1.1.9"].IsPrivate = true }}, "the instance has no public address",
 		},
@@ -108,6 +109,17 @@ func TestWayOut(t *testing.T) {
 	}
 }
 
+func TestWayThroughAHubRepeatsNoHopOfTheSender(t *testing.T) {
+	s := newScene(throughHub)
+	counts := map[string]int{}
+	for _, hop := range s.WayOut(s.client, netip.Addr{}, 443).Hops {
+		counts[hop.Kind]++
+	}
+	if counts[KindRoute] != 3 || counts[KindEgress] != 2 || counts[KindGateway] != 1 {
+		t.Errorf("got the hops %v", counts)
+	}
+}
+
 func TestOnlyACertainHopLetsAWayPass(t *testing.T) {
 	s := newScene()
 	for _, hop := range []Hop{{}, {Passes: true, Ignored: true}, {Passes: true, Partial: true}} {
@@ -119,6 +131,9 @@ func TestOnlyACertainHopLetsAWayPass(t *testing.T) {
 
 func TestFailureNamesOnlyTheAccountOfAForeignHop(t *testing.T) {
 	s := newScene(func(s *scene) { s.a.Account, s.b.Account = "own", "other" })
+	if way := s.NewWay(s.client); way.Add(Hop{Detail: "own"}) || !strings.Contains(way.Failure, "own") {
+		t.Errorf("a hop without an owner: got %q", way.Failure)
+	}
 	for kind, isHidden := range map[string]bool{KindRoute: false, KindEgress: false, KindIngress: true} {
 		way := s.NewWay(s.client)
 		if way.AddPath(s.client, s.server, []Hop{{Kind: kind, Detail: "secret"}}) || strings.Contains(way.Failure, "secret") == isHidden {
