@@ -1,6 +1,7 @@
 package application
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -137,6 +138,10 @@ func (a *Application) describeCall(c *call) string {
 	who := "a program in " + a.labels.of(c.caller.client, "")
 	if len(c.current) > 0 && c.current[0].GetClient() != nil {
 		d := a.labels.describe(c.current[0].GetClient())
+		if d.Name == c.current[0].GetClient().GetAddress() {
+			// The trace has begun at another address in the caller's subnet.
+			d.Name = cmp.Or(c.source, d.Name)
+		}
 		who = "the " + d.Kind + " " + d.Name
 	}
 	if c.source == a.source {
