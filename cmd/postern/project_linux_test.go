@@ -92,10 +92,28 @@ func TestRunOnATemporaryCluster(t *testing.T) {
 		"an existing network, and a profile for AWS": {
 			`echo '{"Vpcs": [{"VpcId": "vpc-0aaaabbbbccccdddd", "CidrBlock": "10.40.0.0/16", "OwnerId": "444455556666", "Region": "eu-west-1"}]}' >a.json
 			postern run --existing a.json -- sh -c 'echo $AWS_ACCESS_KEY_ID $AWS_REGION'
+			AWS_REGION=eu-west-2 postern run --existing a.json -- sh -c 'echo $AWS_REGION' 2>/dev/null
 			printf '[profile p]\nregion=eu-north-1\nendpoint_url=http://127.0.0.1:1\nrole_arn=arn:aws:iam::444455556666:role/r\nsource_profile=s\n' >config
 			printf '[profile s]\naws_access_key_id=AKIAMADEUP0000000000\naws_secret_access_key=s\n' >>config
 			AWS_CONFIG_FILE=config AWS_PROFILE=p postern run stock.json -- sh -c 'echo $AWS_ACCESS_KEY_ID $STOCK_URL'`,
-			`444455556666 eu-west-1\ntest \S+eu-north-1\S+\nexit 0`,
+			`444455556666 eu-west-1\neu-west-2\ntest \S+eu-north-1\S+\nexit 0`,
+		},
+		"a lost zone, and a fault of a link": {
+			`postern run stock.json --fault 'zone us-west-2b down' -- test-client '{{url}}/items'
+			postern run stock.json --nodes 1 --edges 1 --fault 'links clients edge1 delay 1ms' -- test-client '{{url}}/items'`,
+			`^12 left\n[^\n]*1 hit: a connection has depended on it\n12 left\n[^\n]*: \d+ hits?\nexit 0`,
+		},
+		"many errors": {
+			`postern run stock.json -- sh -c 'echo $POSTERN_CLUSTER_DIR; test-client $(seq -f $STOCK_URL/%g 21)'`,
+			`^/\S+/cluster\n.*21 requests got an error; the last 20:\n[^\n]*/test/2 .*exit 3`,
+		},
+		"a cluster without a supervisor": {
+			`postern dev --ports auto --nodes 1 --ready-file ready.json --with project.yaml >/dev/null 2>&1 & dev=$!
+			until [ -e ready.json ]; do kill -0 $dev || exit; sleep 0.05; done
+			api=http://$(sed -n 's/.*"api": *"\([^"]*\)".*/\1/p' ready.json)
+			postern -o json run --api $api -- test-client http://orders.internal/ '{{url}}/missing'
+			kill $dev; wait $dev`,
+			`^served\n.*\{"failed_requests":[^\n]*\n\{"faults":\[\],"passed":false\}\nexit 0`,
 		},
 		"a file beside a project": {`echo 'deploy: exit 4' >postern.yaml; postern run stock.json -- false`, `^exit 1`},
 		"a cluster that is kept": {
@@ -130,12 +148,13 @@ func TestRunOnARunningCluster(t *testing.T) {
 		run --fault 'process n1 pause' --min-hits 1 -- echo a node
 		run --fault 'zone us-west-2c down' -- true
 		run --fault 'process edge1 kill' -- test-client http://orders.internal/
-		run -- test-client '{{url}}/first' http://orders.internal/exit
-		until postern cluster status --dir lab | grep -q 'orders-1.*ended'; do sleep 0.1; done
+		run -- sh -c 'test-client $STOCK_URL/first http://orders.internal/exit
+			until postern cluster status | grep -q "orders-1.*ended"; do sleep 0.1; done'
 		echo later runs
 		run -- test-client '{{url}}/items' '{{url}}/second'
 		api=$(postern run --dir lab -- sh -c 'echo $POSTERN_API')
 		postern run --api $api -- true`,
 		`Deployed:\n  STOCK_URL=.*no hits.*exit 1\na node\n[^\n]*1 hit\n[^\n]*no connection has depended on it.*exit 1\nserved\n[^\n]*no hits.*exit 1\n.*`+
+			`orders-1 has exited by itself.*`+
 			`later runs\n12 left\n[^\n]*\n\npostern: 1 request got an error:\n[^\n]*/second[^\n]*\nexit 3\nexit 0`)
 }

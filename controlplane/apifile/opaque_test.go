@@ -41,6 +41,12 @@ func TestOnlyAComputedPolicyGetsOpaqueConstants(t *testing.T) {
 	}
 }
 
+func TestRealRequestsNeedRealValues(t *testing.T) {
+	if got := readOutside(strings.Replace(templateFile, "VALUES", "!Ref Endpoint", 1), Outside{}); !strings.Contains(got, "${Endpoint}") {
+		t.Errorf("got %s", got)
+	}
+}
+
 func TestValuesOfVar(t *testing.T) {
 	for _, entry := range []string{"a", "=b", "file(a.yml)=b"} {
 		if _, err := ParseValues([]string{entry}); err == nil {

@@ -70,6 +70,9 @@ Resources: {F: {Type: AWS::Serverless::Function, Properties: {Events: {E: {Type:
 func TestIncludedDefinition(t *testing.T) {
 	const file = `Resources: {A: {Type: AWS::ApiGateway::RestApi, Properties: {
   Body: {"Fn::Transform": {Name: AWS::Include, Parameters: {Location: %s}}}}}}`
+	if got := fmt.Sprint(withLocalIncludes(object{"Location": 1, "Name": "a"})); got != "map[Location:1 Name:a]" {
+		t.Errorf("values that are no paths became %s", got)
+	}
 	const definition = `{"x-amazon-apigateway-policy": {"Statement": "included"}}`
 	for location, path := range map[string]string{"api.json": "./api.json", "spec/api.json": "spec/api.json"} {
 		outside := Outside{Include: includes(map[string]string{path: definition})}

@@ -131,6 +131,23 @@ func TestHoldingAddsUpItsHits(t *testing.T) {
 	}
 }
 
+func TestHoldingStopsRenewingAFaultThatIsGone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := &oneRecord{}
+		wanted, _ := fault.Parse("api all down")
+		held, err := Hold(t.Context(), cluster, wanted)
+		if err != nil {
+			t.Fatal(err)
+		}
+		cluster.change(func() { cluster.record = nil })
+		<-held.Gone()
+		time.Sleep(time.Minute)
+		if got, err := held.End(t.Context()); got.EndedBy != supervision.Removed || err != nil || cluster.renewals != 1 {
+			t.Errorf("got %+v and %v after %d renewals", got, err, cluster.renewals)
+		}
+	})
+}
+
 func TestCountOfReports(t *testing.T) {
 	for _, c := range []struct {
 		reports      []*adminv1.DnsFault
@@ -140,6 +157,7 @@ func TestCountOfReports(t *testing.T) {
 		{[]*adminv1.DnsFault{{}, {Hits: new(int64(2)), HitsByProcess: map[int64]int64{1: 2}}}, 2, false},
 		{[]*adminv1.DnsFault{{Hits: new(int64(2)), HitsByProcess: map[int64]int64{1: 2}}, {}}, 2, true},
 		{[]*adminv1.DnsFault{{Hits: new(int64(3))}}, 3, false},
+		{[]*adminv1.DnsFault{{HitsByProcess: map[int64]int64{1: 1}}, {Hits: new(int64(2)), HitsByProcess: map[int64]int64{1: 2}}}, 2, false},
 		{[]*adminv1.DnsFault{{HitsIncomplete: true}}, 0, true},
 	} {
 		counted := count{byProcess: map[int64]int64{}}

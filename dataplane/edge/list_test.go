@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/posternhq/postern/dataplane/compile"
@@ -28,12 +29,12 @@ func TestListedRequests(t *testing.T) {
 		{privateHost, "/prod/pets/1", "curl", `403 .*: denied.* \(Sid Closed\); decision \w+$`},
 		{privateHost, "/prod/", "curl", `403 .*: denied[^(]*; decision \w+$`},
 		{privateHost, "/prod/missing", "curl", `403 .*: [^;]+$`},
-		{"unknown.example", "/a", "curl", `^/a 403 / from`},
+		{"unknown.example", "/a", "", `^/a 403 / from`},
 		{privateHost, "/prod/pets", requestfeed.LoadAgent, `^$`},
 		{privateHost, "/prod/pets", "ELB-HealthChecker/2.0", `^$`},
 	} {
 		r := httptest.NewRequest(http.MethodGet, "https://"+c.host+c.path, nil)
-		r.Header.Set("User-Agent", c.agent)
+		r.Header["User-Agent"] = strings.Fields(c.agent)
 		serveFrom(e, viaA, r)
 		page := e.ReadLogs(&edgev1.LogQuery{List: true, After: map[string]uint64{e.cfg.ID: next}})
 		next = page.GetNext()

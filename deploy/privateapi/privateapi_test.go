@@ -2,6 +2,8 @@ package privateapi
 
 import (
 	"context"
+	"fmt"
+	"strings"
 	"testing"
 
 	"google.golang.org/grpc"
@@ -53,5 +55,26 @@ func TestOtherEndpointsAreNotReused(t *testing.T) {
 	}
 	if _, err := EnsureEndpoint(t.Context(), oneEndpoint{}, Endpoint{}); err == nil {
 		t.Error("an account without a default VPC gets an endpoint")
+	}
+}
+
+// recorder is an API that lists the requests that it gets.
+type recorder struct {
+	grpc.ClientConnInterface
+	requests string
+}
+
+func (r *recorder) Invoke(_ context.Context, method string, request, _ any, _ ...grpc.CallOption) error {
+	r.requests += fmt.Sprintln(method, request)
+	return nil
+}
+
+func TestOnlyAPrivateAPIGetsATypeAndAPolicy(t *testing.T) {
+	for _, isPublic := range []bool{false, true} {
+		var conn recorder
+		_, err := Deploy(t.Context(), &conn, API{IsPublic: isPublic})
+		if err != nil || strings.Contains(conn.requests, "PRIVATE") == isPublic || strings.Contains(conn.requests, "/policy") == isPublic {
+			t.Errorf("public: %t; got %v after\n%s", isPublic, err, conn.requests)
+		}
 	}
 }

@@ -148,7 +148,7 @@ func (s *start) await(ctx context.Context, what string, isDone func() (bool, err
 			return err
 		}
 		if time.Since(began) > startTimeout {
-			return fmt.Errorf("%s is not ready after %v", what, startTimeout)
+			return fmt.Errorf("the wait for %s has timed out after %v", what, startTimeout)
 		}
 		if time.Since(skipped) >= skipAfter {
 			skipped = time.Now()

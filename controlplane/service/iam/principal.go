@@ -96,9 +96,6 @@ func withPrincipal(document, arn, successor string) string {
 		if err != nil {
 			return result.String() + document[copied:]
 		}
-		if token.Kind() != '"' {
-			continue
-		}
 		named := identity.GlobalARN(token.String())
 		isMeant := named == arn || isRole && strings.HasPrefix(named, identity.SessionARN(account, role, ""))
 		if isMeant && principalPointer().MatchString(string(decoder.StackPointer())) {

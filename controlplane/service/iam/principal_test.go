@@ -15,11 +15,12 @@ import (
 func TestOnlyThePrincipalIsReplaced(t *testing.T) {
 	const role = "arn:aws:iam::123456789012:role/team/reader"
 	for before, want := range map[string]string{
-		`{"Principal" : {"AWS" : "$"}, "Resource": "$"}`:                          `{"Principal" : {"AWS" : "AROA1"}, "Resource": "$"}`,
-		`{"Statement":[{"NotPrincipal":{"AWS":["$2", "$","$"]}}]}`:                `{"Statement":[{"NotPrincipal":{"AWS":["$2", "AROA1","AROA1"]}}]}`,
-		`{"Condition":{"ArnEquals":{"aws:PrincipalArn":"$"}}}`:                    `{"Condition":{"ArnEquals":{"aws:PrincipalArn":"$"}}}`,
-		`{"Principal":{"AWS":"arn:aws-cn:iam::123456789012:role/team/reader"}}`:   `{"Principal":{"AWS":"AROA1"}}`,
-		`{"Principal":{"AWS":"arn:aws:sts::123456789012:assumed-role/reader/s"}}`: `{"Principal":{"AWS":"AROA1"}}`,
+		`{"Principal" : {"AWS" : "$"}, "Resource": "$"}`:                           `{"Principal" : {"AWS" : "AROA1"}, "Resource": "$"}`,
+		`{"Statement":[{"NotPrincipal":{"AWS":["$2", "$","$"]}}]}`:                 `{"Statement":[{"NotPrincipal":{"AWS":["$2", "AROA1","AROA1"]}}]}`,
+		`{"Condition":{"ArnEquals":{"aws:PrincipalArn":"$"}}}`:                     `{"Condition":{"ArnEquals":{"aws:PrincipalArn":"$"}}}`,
+		`{"Principal":{"AWS":"arn:aws-cn:iam::123456789012:role/team/reader"}}`:    `{"Principal":{"AWS":"AROA1"}}`,
+		`{"Principal":{"AWS":"arn:aws:sts::123456789012:assumed-role/reader/s"}}`:  `{"Principal":{"AWS":"AROA1"}}`,
+		`{"Principal":{"AWS":"arn:aws:sts::123456789012:assumed-role/reader2/s"}}`: `{"Principal":{"AWS":"arn:aws:sts::123456789012:assumed-role/reader2/s"}}`,
 		`reader, but no JSON`: `reader, but no JSON`,
 	} {
 		fill := strings.NewReplacer("$", role).Replace

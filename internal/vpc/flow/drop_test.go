@@ -51,6 +51,14 @@ func TestPassingConnectionIsCheckedOnceForEachVersion(t *testing.T) {
 	}
 }
 
+func TestDroppedConnectionEndsWithItsClient(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	drop := NewReporter(&judge{verdicts: "fp"}).CheckNew(ctx, Key{}, 1)
+	if cancel(); drop.Await(ctx, func() bool { return true }) {
+		t.Error("the connection passes")
+	}
+}
+
 func TestDroppedConnectionWaits(t *testing.T) {
 	const forever = time.Hour
 	for _, c := range []struct {

@@ -88,6 +88,15 @@ func (r renewer) Call(_ context.Context, method, _ string, _, out any) error {
 	return r.err
 }
 
+func TestInterruptedHolderClearsItsFault(t *testing.T) {
+	ctx, interrupt := context.WithCancel(t.Context())
+	interrupt()
+	h := holder{client: &processes.Client{Client: supervision.Client{Caller: renewer{}}}}
+	if last, err := h.during(ctx, func(context.Context) error { return nil }); err != nil || last.Hits != 2 {
+		t.Errorf("got %+v and %v", last, err)
+	}
+}
+
 func TestHolderNoticesTheEndOfItsFault(t *testing.T) {
 	for name, c := range map[string]struct {
 		supervisor renewer
