@@ -154,7 +154,8 @@ func TestRunOnARunningCluster(t *testing.T) {
 		run -- test-client '{{url}}/items' '{{url}}/second'
 		api=$(postern run --dir lab -- sh -c 'echo $POSTERN_API')
 		postern run --api $api -- true`,
-		`Deployed:\n  STOCK_URL=.*no hits.*exit 1\na node\n[^\n]*1 hit\n[^\n]*no connection has depended on it.*exit 1\nserved\n[^\n]*no hits.*exit 1\n.*`+
+		`Deployed:\n  STOCK_URL=.*no hits.*exit 1\na node\n[^\n]*1 hit\n`+
+			`[^\n]*no connection has depended on it.*exit 1\nserved\n[^\n]*no hits.*exit 1\n.*`+
 			`orders-1 has exited by itself.*`+
 			`later runs\n12 left\n[^\n]*\n\npostern: 1 request got an error:\n[^\n]*/second[^\n]*\nexit 3\nexit 0`)
 }

@@ -75,7 +75,8 @@ func noteOnDefaults(defaults []string) []string {
 	if len(defaults) == 0 {
 		return nil
 	}
-	return []string{"these values have their defaults, unless --var gives them: " + strings.Join(slices.Sorted(slices.Values(defaults)), ", ")}
+	slices.Sort(defaults)
+	return []string{"these values have their defaults, unless --var gives them: " + strings.Join(defaults, ", ")}
 }
 
 // computed returns a policy that was evaluated. Of the rest of its file, the endpoint type is compared, and every other

@@ -25,9 +25,10 @@ func TestWhichAPIOfATemplateIsRead(t *testing.T) {
 		own + inBody:                           "policies in Body and Own",
 		own + sam:                              `{"Statement":"own"}`,
 		own + fmt.Sprintf(function, "Api", ""): `{"Statement":"own"}`,
-		bare + fmt.Sprintf(function, "Api", auth):                                    "vpc-2222bbbb",
-		bare + fmt.Sprintf(function, "Api", "") + globals:                            "vpc-1111aaaa",
-		bare + sam + fmt.Sprintf(function, "Api", ", RestApiId: !Ref Sam") + globals: "vpc-1111aaaa",
+		bare + fmt.Sprintf(function, "Api", auth):                                                                  "vpc-2222bbbb",
+		bare + fmt.Sprintf(function, "Api", "") + globals:                                                          "vpc-1111aaaa",
+		bare + sam + fmt.Sprintf(function, "Api", ", RestApiId: !Ref Sam") + globals:                               "vpc-1111aaaa",
+		own + strings.Replace(sam, "prod", "prod"+auth, 1) + fmt.Sprintf(function, "Api", ", RestApiId: !Ref Sam"): "policies in Own and Sam",
 		own + sam + globals:                       "policies in Own and Sam",
 		bare + fmt.Sprintf(function, "SQS", auth): ErrNoPolicy.Error(),
 		queue:  "no policy of a REST API",
@@ -58,6 +59,10 @@ Resources: {F: {Type: AWS::Serverless::Function, Properties: {Events: {E: {Type:
 	found, err := FindIn(fmt.Appendf(nil, file+transform, "vpc-3"), Outside{Values: values})
 	if err != nil || len(found.Notes) != 1 || !strings.HasSuffix(found.Notes[0], ": Usual=vpc-1") {
 		t.Errorf("got the notes %q and %v", found.Notes, err)
+	}
+	open := strings.Replace(file, "SourceVpcWhitelist", "IntrinsicVpcWhitelist", 1)
+	if found, err := FindIn(fmt.Appendf(nil, open+transform, "!Ref Open"), Outside{}); err != nil || strings.Contains(found.Notes[0], "Open") {
+		t.Errorf("a parameter without a default: got the notes %q and %v", found.Notes, err)
 	}
 	if got := readOutside(fmt.Sprintf(file+transform, "!Ref Open"), Outside{}); !strings.HasSuffix(got, "[Open]") {
 		t.Errorf("an unknown network: got %s", got)

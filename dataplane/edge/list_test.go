@@ -41,7 +41,8 @@ func TestListedRequests(t *testing.T) {
 		var got string
 		for _, listed := range page.GetRequests() {
 			s := listed.GetSummary()
-			got += fmt.Sprintf("%s %d %s/%s from %s %s: %s", listed.GetPath(), listed.GetStatus(), s.GetApiId(), s.GetStage(), s.GetSource(), s.GetVpc(), s.GetCause())
+			got += fmt.Sprintf("%s %d %s/%s from %s %s: %s",
+				listed.GetPath(), listed.GetStatus(), s.GetApiId(), s.GetStage(), s.GetSource(), s.GetVpc(), s.GetCause())
 		}
 		if !regexp.MustCompile(c.want).MatchString(got) {
 			t.Errorf("%s%s by %s: got %q, want %s", c.host, c.path, c.agent, got, c.want)

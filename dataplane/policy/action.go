@@ -36,8 +36,8 @@ var knownActions = []serviceActions{
 		ExplainDecision ExplainName FollowDnsChanges GetCanaryCounts GetSettings GetTraffic HashState KeepServer
 		ListAccounts ListAuditEvents ListCertificates ListDecisions ListDnsChanges ListDnsFaults
 		ListFlows ListLabels ListPeers ListServers ListWarnings LoadExisting ReadLogs ReadRequests ReportFlows
-		RecoverTargets RegisterPlaces RemovePeer RemovePlace RemoveServer Reset RevokeCertificate RouteFunctionCall SaveSnapshot SetDnsFault Status
-		TransferLeader TryPolicy UpdateSettings UseConsoleLink Wait WatchOutages`)},
+		RecoverTargets RegisterPlaces RemovePeer RemovePlace RemoveServer Reset RevokeCertificate RouteFunctionCall SaveSnapshot
+		SetDnsFault Status TransferLeader TryPolicy UpdateSettings UseConsoleLink Wait WatchOutages`)},
 	{"ec2", false, strings.Fields(`
 		AcceptTransitGatewayPeeringAttachment
 		AcceptTransitGatewayVpcAttachment AcceptVpcPeeringConnection AllocateAddress AssignIpv6Addresses AssignPrivateIpAddresses

@@ -59,7 +59,8 @@ func TestOperationsOnAProgram(t *testing.T) {
 	} {
 		err := p.Apply(t.Context(), step.operation)
 		wantEvents(t, events, step.events...)
-		if isPaused := p.(*program).member.paused; errors.Is(err, errProgramExited) != step.isError || isPaused != step.isPaused || len(events) > 0 {
+		isPaused, _ := p.(*program).member.flags()
+		if errors.Is(err, errProgramExited) != step.isError || isPaused != step.isPaused || len(events) > 0 {
 			t.Fatalf("%s: got %v, paused: %t, and %d further events", step.operation, err, isPaused, len(events))
 		}
 	}

@@ -52,7 +52,8 @@ func TestWhichRequestsHaveFailed(t *testing.T) {
 }
 
 func TestLineNamesTheFault(t *testing.T) {
-	if got := (Request{Method: "GET", Path: "/a", Status: 503, Fault: "f", Cause: "c"}).String(); !strings.HasSuffix(got, "  GET /a  503  0.0 ms  fault: f  c") {
+	got := Request{Method: "GET", Path: "/a", Status: 503, Fault: "f", Cause: "c"}.String()
+	if !strings.HasSuffix(got, "  GET /a  503  0.0 ms  fault: f  c") {
 		t.Errorf("got %q", got)
 	}
 }

@@ -161,7 +161,8 @@ func (c *onCluster) runningCluster(ctx context.Context, e *experiment.Experiment
 		return actual, err
 	}
 	if c.NeedsNewCluster() {
-		return actual, errors.New("--strict, --existing and --other-services apply to a temporary cluster; pass them to `postern cluster up`")
+		return actual, errors.New("--strict, --existing and --other-services apply to a temporary cluster; " +
+			"pass them to `postern cluster up`")
 	}
 	wanted := c.Overrides()
 	// Generated faults suit any cluster.

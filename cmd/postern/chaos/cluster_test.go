@@ -20,7 +20,9 @@ import (
 )
 
 func TestFilesNeedATemporaryCluster(t *testing.T) {
-	for flags, want := range map[string]string{"dir": "lab <nil>", "with": " <nil>", "with dir": "lab --with needs", "with api": "lab --with needs"} {
+	for flags, want := range map[string]string{
+		"dir": "lab <nil>", "with": " <nil>", "with dir": "lab --with needs", "with api": "lab --with needs",
+	} {
 		c := onCluster{Dir: "lab"}
 		if c.Typed = strings.Fields(flags); c.Typed[0] == "with" {
 			c.With = []string{"postern.yaml"}
@@ -64,7 +66,9 @@ func TestWhatNeedsASupervisor(t *testing.T) {
 func TestExperimentOnAClusterWithoutASupervisor(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	const free = "127.0.0.1:0"
-	cluster, _ := inprocess.Run(t, local.Config{Nodes: 1, Edges: 1, Data: t.TempDir(), API: free, GRPC: free, Admin: free, DNS: free, Proxy: free})
+	cluster, _ := inprocess.Run(t, local.Config{
+		Nodes: 1, Edges: 1, Data: t.TempDir(), API: free, GRPC: free, Admin: free, DNS: free, Proxy: free,
+	})
 	api := cli.Client{API: []string{"http://" + cluster.Addresses().API}}
 	for name, c := range map[string]struct {
 		edit  func(*onCluster)
@@ -128,7 +132,12 @@ func TestClientGetsOnlyWhatItLeavesOpen(t *testing.T) {
 		client experiment.Client
 		from   string
 		hasURL bool
-	}{{withAPI, open, "app", true}, {withAPI, experiment.Client{From: "own"}, "own", false}, {empty, open, "app", false}, {nil, open, "", false}} {
+	}{
+		{withAPI, open, "app", true},
+		{withAPI, experiment.Client{From: "own"}, "own", false},
+		{empty, open, "app", false},
+		{nil, open, "", false},
+	} {
 		got, err := (&onCluster{system: c.system}).onSystem(&experiment.Experiment{Client: &c.client})
 		if err != nil || got.Client.From != c.from || (got.Client.URL != "") != c.hasURL {
 			t.Errorf("%+v: got %+v and %v", c, got.Client, err)
@@ -145,7 +154,8 @@ func TestRepeatedRunKeepsItsLayout(t *testing.T) {
 		Strict: new(false), Typed: []string{"strict"},
 	}}
 	c.FunctionConcurrency = 7
-	const want = " --nodes 5 --edges 4 --dns-profile aws --dns-speed 2 --max-staleness 9s --election-timeout 2s --no-strict --function-concurrency 7"
+	const want = " --nodes 5 --edges 4 --dns-profile aws --dns-speed 2 --max-staleness 9s" +
+		" --election-timeout 2s --no-strict --function-concurrency 7"
 	if err := c.CheckLayout(); err != nil || c.layoutFlags().String() != want {
 		t.Errorf("got%s and %v", c.layoutFlags(), err)
 	}

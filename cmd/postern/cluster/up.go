@@ -179,7 +179,8 @@ func (c *upCmd) Run(ctx context.Context, g *cli.Globals) error {
 		return cli.Misused(err)
 	}
 	if loadErr != nil {
-		return fmt.Errorf("%w\nThe cluster runs, but has only a part of these resources. Repeat the command to load the rest. %s", loadErr, c.ending())
+		return fmt.Errorf("%w\nThe cluster runs, but has only a part of these resources. Repeat the command to load the rest. %s",
+			loadErr, c.ending())
 	}
 	return nil
 }

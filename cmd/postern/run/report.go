@@ -54,7 +54,9 @@ func (s *session) reportFailedRequests(ctx context.Context, since time.Time) {
 func (s *session) reportUnreachableAPIs(ctx context.Context, from vpcclient.Where) {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	question := &adminv1.ExplainConnectionRequest{Client: from.VPC, Subnet: from.Subnet, SecurityGroups: from.SecurityGroups, Routes: from.Routes}
+	question := &adminv1.ExplainConnectionRequest{
+		Client: from.VPC, Subnet: from.Subnet, SecurityGroups: from.SecurityGroups, Routes: from.Routes,
+	}
 	for _, url := range s.system.URLs() {
 		question.Target, _, _ = strings.Cut(strings.TrimPrefix(url, "https://"), "/")
 		// After an error, nothing is known about the path.

@@ -102,6 +102,8 @@ func TestWhatDropsANewConnection(t *testing.T) {
 	}
 	client, cache, other, guarded := host(), host(), host(), host(closed.GetGroupId())
 	l.Cluster.Put(t, state.NewRecord(state.Key{Type: statev1.Type_TYPE_SERVER, ID: "s"}, &statev1.Server{Name: "cache", VpcId: vpc, Address: cache}))
+	elsewhere := &statev1.Server{Name: "cache", VpcId: "vpc-other", Address: other}
+	l.Cluster.Put(t, state.NewRecord(state.Key{Type: statev1.Type_TYPE_SERVER, ID: "t"}, elsewhere))
 	l.putOutage(t, &outagev1.Outage{Server: "cache"}, 0)
 	for _, c := range []struct{ from, to, want string }{
 		{client, other, ""},

@@ -15,7 +15,9 @@ import (
 
 func TestWhatACommandSaysAboutItsFault(t *testing.T) {
 	const free = "127.0.0.1:0"
-	running, _ := inprocess.Run(t, local.Config{Nodes: 1, Edges: 1, Data: t.TempDir(), API: free, GRPC: free, Admin: free, DNS: free, Proxy: free})
+	running, _ := inprocess.Run(t, local.Config{
+		Nodes: 1, Edges: 1, Data: t.TempDir(), API: free, GRPC: free, Admin: free, DNS: free, Proxy: free,
+	})
 	admin, closeConn, err := (&cli.Client{API: []string{"http://" + running.Addresses().API}}).Admin()
 	if err != nil {
 		t.Fatal(err)
@@ -33,7 +35,11 @@ func TestWhatACommandSaysAboutItsFault(t *testing.T) {
 	for _, c := range []struct {
 		fault string
 		notes int
-	}{{"api all down", 0}, {"api all reset", 2}, {"api all /a down", 0}, {"api all /a reset", 1}, {"calls s3 slow 1s", 0}, {"calls s3 slow 2s", 1}} {
+	}{
+		{"api all down", 0}, {"api all reset", 2},
+		{"api all /a down", 0}, {"api all /a reset", 1},
+		{"calls s3 slow 1s", 0}, {"calls s3 slow 2s", 1},
+	} {
 		if added, err := add(c.fault, time.Hour); err != nil || added.Renewed || strings.Count(stderr.String(), "note: ") != c.notes {
 			t.Errorf("%s: got %v and %q, want %d notes", c.fault, err, stderr.String(), c.notes)
 		}
