@@ -25,6 +25,7 @@ func (a *Application) traceCalls(ctx context.Context) error {
 	if err := a.calls.update(ctx, a.cfg.Admin); err != nil {
 		return fmt.Errorf("read the application's calls: %w", err)
 	}
+	a.reassignRequests()
 	isNew := func(c *call) bool { return c.err == nil && len(c.current) < max(len(c.routes), 1) }
 	if time.Since(a.calls.tracedAt) < time.Duration(len(a.calls.calls))*pausePerCall && !slices.ContainsFunc(a.calls.calls, isNew) {
 		return nil

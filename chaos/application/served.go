@@ -64,11 +64,23 @@ func (a *Application) readServed(ctx context.Context) error {
 // isOwnRequest reports whether a served request is the one that the client's settings describe, and comes from no other
 // known caller.
 func (a *Application) isOwnRequest(r *adminv1.ServedRequest) bool {
-	source := r.GetSourceAddress()
-	if source != a.source && slices.ContainsFunc(a.calls.calls, func(c *call) bool { return c.port != 0 && c.source == source }) {
-		return false
+	seen := route{method: r.GetMethod(), url: r.GetUrl()}
+	return !a.isOtherCaller(r.GetSourceAddress()) && seen.matches(a.client().Method, a.cfg.Client.URL)
+}
+
+func (a *Application) isOtherCaller(source string) bool {
+	return source != a.source && slices.ContainsFunc(a.calls.calls, func(c *call) bool { return c.port != 0 && c.source == source })
+}
+
+// reassignRequests gives other callers the requests that were taken for the client's own, because their connections were
+// reported later.
+func (a *Application) reassignRequests() {
+	for _, r := range a.served.routes {
+		if a.isOtherCaller(r.source) {
+			request := &adminv1.ServedRequest{Method: r.method, Url: r.url, SourceAddress: r.source, Succeeded: true}
+			a.calls.attach(servedRequest{request, time.Now()})
+		}
 	}
-	return route{method: r.GetMethod(), url: r.GetUrl()}.matches(a.client().Method, a.cfg.Client.URL)
 }
 
 // addReserveDoubts adds a doubt if requests have succeeded only because something had not run out yet.
