@@ -226,7 +226,9 @@ func prepareRunning(ctx context.Context, g *cli.Globals, api cli.Client, dir str
 		return err
 	}
 	defer closeConn()
-	holding.Cluster{Admin: admin, Supervisor: supervisor}.AwaitRecovery(ctx)
+	if err := (holding.Cluster{Admin: admin, Supervisor: supervisor}).AwaitRecovery(ctx); err != nil {
+		return err
+	}
 	if e.Client != nil && e.Client.NeedsURL() && g.Output != "json" {
 		cli.Fprintln(g.Stderr, "note: on a running cluster, {{url}} is a built-in API. Your own APIs are in variables such as SHOP_URL.")
 	}

@@ -125,7 +125,8 @@ func (f *Fault) UntilInterrupted(ctx context.Context, g *cli.Globals) error {
 func (c Cluster) During(
 	ctx context.Context, g *cli.Globals, wanted fault.Fault, minHits *int64, program func(*Fault) error,
 ) (supervision.Held, error) {
-	c.AwaitRecovery(ctx)
+	// Most faults need no supervisor, and Add reports its failure for the others.
+	_ = c.AwaitRecovery(ctx)
 	evidence := c.watch(ctx, wanted)
 	f, err := c.Add(ctx, g, wanted, 0)
 	if err != nil {

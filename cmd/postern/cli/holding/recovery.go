@@ -12,22 +12,35 @@ import (
 )
 
 // AwaitRecovery removes the aftermath of earlier faults. A target that is still out of service gets no requests, so a client
-// would survive its next failure without doing anything. After an error, the cluster is tested as it is.
-func (c Cluster) AwaitRecovery(ctx context.Context) {
-	const listenTime, checkTime, pollInterval = 30 * time.Second, 3 * time.Second, 20 * time.Millisecond
-	for began := time.Now(); time.Since(began) < listenTime && c.hasStartingServer(ctx) && sched.Sleep(ctx, pollInterval); {
+// would survive its next failure without doing anything. It fails only if the supervisor's status cannot be read.
+func (c Cluster) AwaitRecovery(ctx context.Context) error {
+	const checkTime = 3 * time.Second
+	if err := c.awaitServers(ctx); err != nil {
+		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkTime)
 	defer cancel()
+	// A cluster that cannot check its targets is tested as it is.
 	_, _ = c.Admin.RecoverTargets(ctx, &adminv1.RecoverTargetsRequest{})
+	return nil
 }
 
-func (c Cluster) hasStartingServer(ctx context.Context) bool {
-	var status processes.Status
-	if c.Supervisor == nil || c.Supervisor.ReadStatus(ctx, &status) != nil {
-		return false
+// awaitServers gives the servers that are starting some time to listen.
+func (c Cluster) awaitServers(ctx context.Context) error {
+	const listenTime, pollInterval = 30 * time.Second, 20 * time.Millisecond
+	if c.Supervisor == nil {
+		return nil
 	}
-	return slices.ContainsFunc(status.Members, func(m processes.MemberStatus) bool {
+	isStarting := func(m processes.MemberStatus) bool {
 		return m.Role == fault.Replica && m.State == processes.Running && !m.Ready
-	})
+	}
+	for began := time.Now(); ; {
+		var status processes.Status
+		if err := c.Supervisor.ReadStatus(ctx, &status); err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(status.Members, isStarting) || time.Since(began) >= listenTime || !sched.Sleep(ctx, pollInterval) {
+			return nil
+		}
+	}
 }

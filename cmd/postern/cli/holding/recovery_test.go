@@ -50,8 +50,9 @@ func TestTargetsAreCheckedOnceTheServersListen(t *testing.T) {
 			began := time.Now()
 			r := &restarting{role: c.role, state: c.state, readyAt: began.Add(c.needs)}
 			cluster := Cluster{Admin: r, Supervisor: &processes.Client{Client: supervision.Client{Caller: r}}}
-			if cluster.AwaitRecovery(t.Context()); r.checkedAt.Sub(began) != c.want || cluster.Faults().Supervisor == nil {
-				t.Errorf("%+v: the targets were checked after %v", c, r.checkedAt.Sub(began))
+			err := cluster.AwaitRecovery(t.Context())
+			if err != nil || r.checkedAt.Sub(began) != c.want || cluster.Faults().Supervisor == nil {
+				t.Errorf("%+v: the targets were checked after %v, with the error %v", c, r.checkedAt.Sub(began), err)
 			}
 		})
 	}
