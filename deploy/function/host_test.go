@@ -86,12 +86,13 @@ func handle() {
 	}
 }
 
+// awaitFile looks less and less often, because on a busy machine a handler that wakes often always seems to need a core.
 func awaitFile(name string) {
-	for {
+	for began := time.Now(); ; {
 		if _, err := os.Stat(name); err == nil {
 			return
 		}
-		time.Sleep(5 * time.Millisecond)
+		time.Sleep(5*time.Millisecond + min(time.Since(began)/10, time.Second))
 	}
 }
 
