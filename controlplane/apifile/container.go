@@ -167,5 +167,5 @@ func findInEndpoints(all []*document.Value) (Policy, error) {
 	case chosen[0].Get("PolicyDocument").IsNull():
 		return Policy{}, errors.New("the endpoint has no PolicyDocument")
 	}
-	return policyIn(chosen[0].Get("PolicyDocument"), Attachment{Kind: "endpoint"})
+	return policyIn(chosen[0].Get("PolicyDocument"), Attachment{Kind: "endpoint", Service: textOf(chosen[0].Get("ServiceName"))})
 }

@@ -33,3 +33,14 @@ func TestCheckAppliesTheSizeLimitOfThePolicysPlace(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckKnowsTheServiceOfAnEndpoint(t *testing.T) {
+	const output = `{"VpcEndpoints": [{"ServiceName": "com.amazonaws.us-east-1.%s", "PolicyDocument": {"Version": "2012-10-17",
+		"Statement": {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::orders/*"}}}]}`
+	for service, isRight := range map[string]bool{"s3": true, "execute-api": false} {
+		got := (&checkCmd{Kind: "auto"}).check(&inputs{}, "endpoint.json", fmt.Appendf(nil, output, service))
+		if got.OK != isRight || (len(got.Findings) == 0) != isRight {
+			t.Errorf("a policy for buckets on an endpoint of %s: got %+v", service, got)
+		}
+	}
+}
