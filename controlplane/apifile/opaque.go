@@ -20,11 +20,13 @@ type opaque struct {
 	constants map[string]string
 }
 
+// anyLocation replaces an API's own partition, region and account, because its policy sees no other requests.
+const anyLocation = "arn:*:execute-api:*:*:"
+
 // withOpaqueConstants keeps only the placeholders that a condition must look inside, such as a range of addresses.
 func withOpaqueConstants(p Policy) Policy {
 	var document object
-	// An API's policy sees only the requests of its own partition, region and account.
-	p.JSON = bytes.ReplaceAll(p.JSON, []byte("arn:aws:execute-api:${AWS::Region}:${AWS::AccountId}:"), []byte("arn:*:execute-api:*:*:"))
+	p.JSON = bytes.ReplaceAll(p.JSON, []byte("arn:aws:execute-api:${AWS::Region}:${AWS::AccountId}:"), []byte(anyLocation))
 	p.source = p.JSON
 	if json.Unmarshal(p.JSON, &document) != nil {
 		return p
@@ -78,6 +80,7 @@ const (
 	opaqueText    = "opaque%.8[1]s"
 	opaqueRegion  = "%[2]s"
 	opaqueAccount = "%[3]s"
+	opaqueAPI     = "%.10[1]s"
 	opaqueRole    = "arn:aws:iam::%[3]s:role/opaque%.8[1]s"
 )
 
@@ -146,6 +149,8 @@ func (o opaque) fillText(text, leading string) string {
 			form = opaqueRegion
 		case isARN && colons == 4:
 			form = opaqueAccount
+		case strings.Contains(text, ":execute-api:") && colons == 5 && strings.HasSuffix(text[:at[0]], ":"):
+			form = opaqueAPI
 		}
 		filled.WriteString(o.constant(name, form))
 	}

@@ -88,6 +88,14 @@ func unordered(v *document.Value) string {
 	return strings.Join(parts, ",")
 }
 
+// ChangedLookups returns the stored parameters and data sources that two policies look up differently. Their placeholders have
+// one name in both files, but may stand for different values.
+func ChangedLookups(old, changed Attachment) []string {
+	return slices.DeleteFunc(differingKeys(old.lookups, changed.lookups), func(name string) bool {
+		return old.lookups[name] == "" || changed.lookups[name] == ""
+	})
+}
+
 // ChangedSources returns the locations at which two files give different values to a Serverless reference such as
 // ${self:custom.vpce}. A caller that has replaced the reference with one value for both files has hidden those differences.
 func ChangedSources(old, changed Attachment, reference string) []string {

@@ -71,13 +71,14 @@ func findInTemplate(text []byte, outside Outside) (Policy, error) {
 	case own == "" && isDefinedElsewhere:
 		return Policy{}, fmt.Errorf("%s takes its definition, and perhaps its policy, from another file: pass that file", id)
 	}
-	// The default of a parameter from Systems Manager says where its value comes from.
-	for name, parameter := range t.Parameters {
-		if parameter["Default"] != nil && strings.Contains(own, "${"+name+"}") {
-			rest["Parameters."+name] = tree.String(tree.Only(parameter, "Type", "Default"))
+	found, err := computed(own, "CloudFormation", endpointType, rest)
+	found.lookups = map[string]string{}
+	// A parameter that stays a placeholder has no default, or one that names its value in Systems Manager.
+	for _, name := range PlaceholdersIn([]byte(own)) {
+		if parameter := t.Parameters[name]; parameter != nil {
+			found.lookups["Parameters."+name] = tree.String(tree.Only(parameter, "Default"))
 		}
 	}
-	found, err := computed(own, "CloudFormation", endpointType, rest)
 	found.Notes = noteOnDefaults(defaultsIn(partFor(t, id), t, scope, outside.Values))
 	if isDefinedElsewhere {
 		found.Notes = append(found.Notes, "the file with the API's definition was not examined")

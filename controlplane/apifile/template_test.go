@@ -104,7 +104,7 @@ Resources:
 		{"s", "B: {Type: AWS::ApiGateway::Method, Condition: Yes1}", "A B Conditions Globals.Api"},
 		{"s", "B: {Type: AWS::ApiGateway::Method, Properties: {AuthorizationType: !Ref Kind}}", "A B Globals.Api Parameters.Kind"},
 		{"s", "B: {Type: AWS::Serverless::Function, Properties: {Events: {E: {Type: Api}}}}", "A B.Events Globals.Api"},
-		{"!Ref Stored", "", "A Globals.Api Parameters.Stored"},
+		{"!Ref Stored", "", "A Globals.Api"},
 		{"[!Ref Unused, !Ref Kind]", "", "A Globals.Api"},
 		{"s", "B: {Type: AWS::ApiGateway::Authorizer, Properties: {AuthorizerUri: !Sub '${F.Arn}'}}" + functions, "A B F.Properties Globals.Api"},
 		{"s", "B: {Type: AWS::Serverless::Api, Properties: {Auth: {Authorizers: [!Ref F, !Ref A]}}}" + functions, "A F.Properties Globals.Api"},

@@ -18,6 +18,10 @@ func (in *inputs) whyHidden(old, changed policyFile) string {
 				"pass the output of `serverless print` for each file", reference, wording.ShortList(locations))
 		}
 	}
+	if names := apifile.ChangedLookups(old.Attachment, changed.Attachment); len(names) > 0 {
+		return fmt.Sprintf("the files differ in %s, from which the policies take a value; "+
+			"pass the policies with their real values, as `aws apigateway get-rest-api` prints them", wording.ShortList(names))
+	}
 	if !old.hasTypedPlaceholder() && !changed.hasTypedPlaceholder() || apifile.SameStatements(old.Policy, changed.Policy) {
 		return ""
 	}

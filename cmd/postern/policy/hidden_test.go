@@ -43,3 +43,44 @@ func TestPlaceholdersHideNoChange(t *testing.T) {
 		t.Errorf("a test of a template: got %v:\n%s", err, &output)
 	}
 }
+
+func TestComputedPoliciesAreEqualOnlyForTheSameValues(t *testing.T) {
+	const template = `
+Parameters: {Vpce: {Type: "AWS::SSM::Parameter::Value<String>", Default: /ours}, Other: {Type: String, Default: unused}}
+Resources: {A: {Type: AWS::ApiGateway::RestApi, Properties: {Policy: {Statement: {Effect: Allow, Principal: "*", Action: "*",
+  Resource: "execute-api:/*", Condition: {StringEquals: {"aws:SourceVpce": !Ref Vpce}}}}}}}`
+	const module = `
+data "aws_ssm_parameter" "vpce" { name = "/ours" }
+data "aws_ssm_parameter" "other" { name = "unused" }
+data "aws_region" "own" {}
+resource "aws_api_gateway_rest_api_policy" "p" {
+  rest_api_id = aws_api_gateway_rest_api.a.id
+  policy = jsonencode({Statement = {Effect = "Allow", Principal = "*", Action = "*", Resource = "execute-api:/*",
+    Condition = {StringEquals = {"aws:SourceVpce" = data.aws_ssm_parameter.vpce.value}}}})
+}`
+	const location = "arn:aws:execute-api:${data.aws_region.own.region}:${data.aws_caller_identity.own.account_id}:"
+	const ownAPI = location + "${aws_api_gateway_rest_api.a.id}/*"
+	for name, c := range map[string]struct {
+		old   string
+		edits []string
+		want  error
+	}{
+		"another stored parameter": {template, []string{"/ours", "/theirs"}, cli.ExitUnknown},
+		"a parameter's lost path":  {template, []string{", Default: /ours", ""}, cli.ExitUnknown},
+		"an unused parameter":      {template, []string{"unused", "changed"}, nil},
+		"another data source":      {module, []string{"/ours", "/theirs"}, cli.ExitUnknown},
+		"an unused data source":    {module, []string{"unused", "changed"}, nil},
+		"the own ARN":              {module, []string{"execute-api:/*", ownAPI}, nil},
+		"the own account":          {module, []string{"execute-api:/*", location + "*"}, nil},
+		"one method of the API":    {module, []string{"execute-api:/*", ownAPI + "/GET/*"}, cli.ExitCouldNot},
+		"another API":              {module, []string{"execute-api:/*", strings.Replace(ownAPI, ".a.id", ".b.id", 1)}, cli.ExitCouldNot},
+		"another region":           {module, []string{"execute-api:/*", ownAPI, "{}", "{ provider = aws.west }"}, cli.ExitUnknown},
+	} {
+		changed := strings.NewReplacer(c.edits...).Replace(c.old)
+		command := diffCmd{Old: writeFile(t, "old", c.old), New: writeFile(t, "new", changed), ExitCode: true, OnlyPolicies: true}
+		var output strings.Builder
+		if err := command.Run(t.Context(), &cli.Globals{Stdout: &output, Stderr: &output}); !errors.Is(err, c.want) {
+			t.Errorf("%s: got %v, want %v:\n%s", name, err, c.want, &output)
+		}
+	}
+}
