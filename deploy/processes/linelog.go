@@ -14,8 +14,8 @@ import (
 const (
 	// maxLogLine is the length at which a program's line is split.
 	maxLogLine = 16 << 10
-	// tailLines and tailLineLength limit the result of Tail.
-	tailLines      = 8
+	// tailLines and tailLineLength limit the result of Tail. Node.js and Java print the cause above a stack trace.
+	tailLines      = 25
 	tailLineLength = 300
 )
 

@@ -64,12 +64,17 @@ func (r reader) addTemplate(name string, content []byte, root *document.Value) e
 }
 
 func (r reader) parametersOf(root *document.Value) (given []*cloudformationv1.Parameter, err error) {
+	var missing, flags []string
 	for _, declared := range cmp.Or(root.Get("Parameters"), &document.Value{}).Fields {
 		if value, isGiven := r.values.LookUp(declared.Key); isGiven {
 			given = append(given, &cloudformationv1.Parameter{ParameterKey: &declared.Key, ParameterValue: &value})
 		} else if declared.Value.Get("Default") == nil {
-			return nil, declared.At.Errorf("the parameter %s has no default; give its value with --var %[1]s=VALUE", declared.Key)
+			missing = append(missing, declared.Key)
+			flags = append(flags, "--var "+declared.Key+"=VALUE")
 		}
+	}
+	if len(missing) > 0 {
+		return nil, root.Get("Parameters").Errorf("there is no default for %s; add %s", wording.List(missing), strings.Join(flags, " "))
 	}
 	return given, nil
 }
@@ -95,9 +100,21 @@ func findLocalPath(root *document.Value) *document.Value {
 // apply creates the stack, or updates it if the cluster has it from an earlier start.
 func (t template) apply(ctx context.Context, s *start) error {
 	if err := t.deploy(ctx, s, cloudformationv1.NewCloudFormationClient(s.Conn)); err != nil {
-		return fmt.Errorf("%s: %s", t.file, status.Convert(err).Message())
+		return fmt.Errorf("%s: %s%s", t.file, status.Convert(err).Message(), t.adviceOnNetwork())
 	}
 	return nil
+}
+
+var networkID = pattern.Lazy(`^(vpc|vpce|subnet|sg)-[0-9a-f]+\b`)
+
+// adviceOnNetwork returns a further line for an error if a parameter names a part of a network. It omits the value, which can be secret.
+func (t template) adviceOnNetwork() string {
+	for _, p := range t.parameters {
+		if networkID().MatchString(p.GetParameterValue()) {
+			return fmt.Sprintf("\nIf %s names a resource of your real account, load a copy of that network with --existing.", p.GetParameterKey())
+		}
+	}
+	return ""
 }
 
 func (t template) deploy(ctx context.Context, s *start, stacks cloudformationv1.CloudFormationClient) error {

@@ -133,6 +133,16 @@ func TestTemplateIsCreatedAndUpdated(t *testing.T) {
 	}
 }
 
+func TestFailedTemplateSuggestsTheRealNetwork(t *testing.T) {
+	const subnet = "Parameters: {Vpc: {Type: String}}\n" +
+		"Resources: {S: {Type: AWS::EC2::Subnet, Properties: {CidrBlock: 10.1.0.0/24, VpcId: !Ref Vpc}}}"
+	for value, isID := range map[string]bool{"vpc-0aaaabbbbccccdddd": true, "main": false} {
+		if _, err := newLab(t).up(subnet, "Vpc="+value); err == nil || strings.Contains(err.Error(), "--existing") != isID {
+			t.Errorf("%s: got %v", value, err)
+		}
+	}
+}
+
 func TestCommandDeploysOnce(t *testing.T) {
 	l := newLab(t)
 	files, _ := read(t, "deploy: make")
