@@ -237,8 +237,9 @@ func (c *call) addRequest(s servedRequest) {
 		c.lastError = s
 	}
 	seen := route{method: s.GetMethod(), url: s.GetUrl()}
+	isRefused := !s.GetSucceeded() && !s.GetReachedBackend() && !s.GetIntegrationFailed()
 	switch {
-	case !s.GetSucceeded() && !s.GetReachedBackend(), slices.Contains(c.routes, seen):
+	case isRefused, slices.Contains(c.routes, seen):
 	case len(c.routes) == maxRoutesPerCall:
 		c.tooManyRoutes = true
 	default:

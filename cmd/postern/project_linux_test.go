@@ -76,6 +76,32 @@ func TestRunOnATemporaryCluster(t *testing.T) {
 			postern run project.yaml --fault 'process orders-1 kill' -- sh -c '! test-client http://orders.internal/'`,
 			`no hits: no request or connection has led to the server.*kill: 1 hit\nexit 0`,
 		},
+		"a killed server behind an API": {
+			`cat >t.yaml <<-END
+			Resources:
+			  Vpc: {Type: AWS::EC2::VPC, Properties: {CidrBlock: 10.20.0.0/16, EnableDnsHostnames: true}}
+			  Net: {Type: AWS::EC2::Subnet, Properties: {VpcId: !Ref Vpc, CidrBlock: 10.20.1.0/24, Tags: [{Key: Name, Value: net}]}}
+			  Open: {Type: AWS::EC2::SecurityGroupIngress, Properties: {GroupId: !GetAtt Vpc.DefaultSecurityGroup, IpProtocol: -1, CidrIp: 0.0.0.0/0}}
+			  Endpoint: {Type: AWS::EC2::VPCEndpoint, Properties: {VpcId: !Ref Vpc, VpcEndpointType: Interface, SubnetIds: [!Ref Net],
+			    ServiceName: com.amazonaws.us-west-2.execute-api, PrivateDnsEnabled: true}}
+			  Balancer: {Type: AWS::ElasticLoadBalancingV2::LoadBalancer, Properties: {Type: network, Scheme: internal, Subnets: [!Ref Net]}}
+			  Group: {Type: AWS::ElasticLoadBalancingV2::TargetGroup,
+			    Properties: {Name: orders, TargetType: ip, Protocol: TCP, Port: 80, VpcId: !Ref Vpc}}
+			  Listener: {Type: AWS::ElasticLoadBalancingV2::Listener, Properties: {LoadBalancerArn: !Ref Balancer, Port: 80, Protocol: TCP,
+			    DefaultActions: [{Type: forward, TargetGroupArn: !Ref Group}]}}
+			  Link: {Type: AWS::ApiGateway::VpcLink, Properties: {Name: link, TargetArns: [!Ref Balancer]}}
+			  Api: {Type: AWS::ApiGateway::RestApi, Properties: {Name: shop, EndpointConfiguration: {Types: [PRIVATE]},
+			    Policy: {Statement: {Effect: Allow, Principal: "*", Action: "*", Resource: "*"}}}}
+			  Get: {Type: AWS::ApiGateway::Method, Properties: {RestApiId: !Ref Api, ResourceId: !GetAtt Api.RootResourceId, HttpMethod: GET,
+			    AuthorizationType: NONE, Integration: {Type: HTTP_PROXY, IntegrationHttpMethod: GET, Uri: "http://orders.test/",
+			    ConnectionType: VPC_LINK, ConnectionId: !Ref Link}}}
+			  Deployment: {Type: AWS::ApiGateway::Deployment, DependsOn: Get, Properties: {RestApiId: !Ref Api, StageName: v1}}
+			END
+			echo 'servers: {orders: {run: test-server, port: 80, subnets: [net], target-group: orders}}' >p.yaml
+			postern run t.yaml p.yaml --fault 'process orders kill' -- sh -c '! test-client $SHOP_URL/missing'
+			postern run t.yaml p.yaml --fault 'process orders kill' -- sh -c '! test-client $SHOP_URL/'`,
+			`Missing Authentication Token.*no hits.*Internal server error.*kill: 1 hit\nexit 0`,
+		},
 		"the causes of a failure": {
 			`cat >t.yaml <<-END
 			Parameters: {Name: {Type: String}}

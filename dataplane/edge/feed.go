@@ -52,17 +52,18 @@ func (e *Edge) journalEntry(q *request, r *http.Request, class requestclass.Clas
 	}
 	reserves := e.reservesOf(q)
 	served := requestfeed.Served{
-		Method:           r.Method,
-		URL:              "https://" + r.Host + path,
-		ReachedBackend:   q.outgoing.Sent,
-		Class:            class,
-		FromCache:        reserves.StageCache,
-		AuthorizerCached: reserves.AuthorizerCache,
-		UsedBurst:        reserves.Burst,
-		QuotaLeft:        reserves.QuotaLeft,
-		FromGate:         q.out.reporter != nil,
-		FailedWithout:    q.failedWithout(class),
-		ErrorStatus:      q.finalStatuses().ErrorStatus(),
+		Method:            r.Method,
+		URL:               "https://" + r.Host + path,
+		ReachedBackend:    q.outgoing.Sent,
+		IntegrationFailed: q.integrationFailed,
+		Class:             class,
+		FromCache:         reserves.StageCache,
+		AuthorizerCached:  reserves.AuthorizerCache,
+		UsedBurst:         reserves.Burst,
+		QuotaLeft:         reserves.QuotaLeft,
+		FromGate:          q.out.reporter != nil,
+		FailedWithout:     q.failedWithout(class),
+		ErrorStatus:       q.finalStatuses().ErrorStatus(),
 	}
 	if reserves.RateLimit != nil {
 		served.Limited = true

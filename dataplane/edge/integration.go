@@ -38,6 +38,7 @@ func callIntegration(e *Edge, q *request, r *http.Request) verdict {
 	if fault == integration.None {
 		return allowed
 	}
+	q.integrationFailed = fault == integration.Timeout || fault == integration.Network || fault == integration.Misconfigured
 	if err != nil {
 		q.reason = err.Error()
 		e.shared.shortages.Report(err)

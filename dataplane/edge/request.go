@@ -132,6 +132,8 @@ type request struct {
 	missingParams       []string
 	// reason holds the detailed cause of a refusal or failure, for the log.
 	reason string
+	// integrationFailed is true if the integration was called, and no response of its backend has arrived.
+	integrationFailed bool
 	// functionError is set if a proxy integration's function has failed, or has returned a malformed response.
 	functionError *mapping.FunctionError
 

@@ -22,7 +22,7 @@ type Served struct {
 	Method, URL                            string
 	Source                                 netip.Addr
 	Class                                  requestclass.Class
-	ReachedBackend                         bool
+	ReachedBackend, IntegrationFailed      bool
 	FromCache, AuthorizerCached, UsedBurst bool
 	QuotaLeft                              *int64
 	// RateLimit applies only if Limited is true.
@@ -38,20 +38,21 @@ type Served struct {
 // newCount returns a count of zero requests like r.
 func (r Served) newCount() *edgev1.RequestCount {
 	count := &edgev1.RequestCount{
-		Method:           r.Method,
-		Url:              r.URL,
-		ReachedBackend:   r.ReachedBackend,
-		Succeeded:        !r.Class.IsError(),
-		Class:            string(r.Class),
-		FromCache:        r.FromCache,
-		AuthorizerCached: r.AuthorizerCached,
-		UsedBurst:        r.UsedBurst,
-		Stage:            r.Stage,
-		Canary:           r.Canary,
-		FromGate:         r.FromGate,
-		SelfContained:    r.SelfContained,
-		FailedWithout:    r.FailedWithout,
-		ErrorStatus:      uint32(r.ErrorStatus),
+		Method:            r.Method,
+		Url:               r.URL,
+		ReachedBackend:    r.ReachedBackend,
+		IntegrationFailed: r.IntegrationFailed,
+		Succeeded:         !r.Class.IsError(),
+		Class:             string(r.Class),
+		FromCache:         r.FromCache,
+		AuthorizerCached:  r.AuthorizerCached,
+		UsedBurst:         r.UsedBurst,
+		Stage:             r.Stage,
+		Canary:            r.Canary,
+		FromGate:          r.FromGate,
+		SelfContained:     r.SelfContained,
+		FailedWithout:     r.FailedWithout,
+		ErrorStatus:       uint32(r.ErrorStatus),
 	}
 	if r.Limited {
 		count.RateLimit = &r.RateLimit

@@ -5959,9 +5959,11 @@ type ServedRequest struct {
 	FailedWithout string `protobuf:"bytes,17,opt,name=failed_without,json=failedWithout,proto3" json:"failed_without,omitempty"`
 	// The status of an API's error, before a gateway response or an integration response hides it. It is 0 after a success,
 	// without a complete response, and at a load balancer.
-	ErrorStatus   uint32 `protobuf:"varint,18,opt,name=error_status,json=errorStatus,proto3" json:"error_status,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ErrorStatus uint32 `protobuf:"varint,18,opt,name=error_status,json=errorStatus,proto3" json:"error_status,omitempty"`
+	// Whether an API has called its integration and got no response, even if no connection to the backend came about.
+	IntegrationFailed bool `protobuf:"varint,19,opt,name=integration_failed,json=integrationFailed,proto3" json:"integration_failed,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *ServedRequest) Reset() {
@@ -6118,6 +6120,13 @@ func (x *ServedRequest) GetErrorStatus() uint32 {
 		return x.ErrorStatus
 	}
 	return 0
+}
+
+func (x *ServedRequest) GetIntegrationFailed() bool {
+	if x != nil {
+		return x.IntegrationFailed
+	}
+	return false
 }
 
 type GetTrafficRequest struct {
@@ -9812,7 +9821,7 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\brequests\x18\x02 \x03(\v2\x1f.postern.admin.v1.ServedRequestR\brequests\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\x03 \x01(\bR\n" +
-	"incomplete\"\xe0\x04\n" +
+	"incomplete\"\x8f\x05\n" +
 	"\rServedRequest\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12'\n" +
@@ -9836,7 +9845,8 @@ const file_postern_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"rate_limit\x18\x10 \x01(\x01H\x01R\trateLimit\x88\x01\x01\x12%\n" +
 	"\x0efailed_without\x18\x11 \x01(\tR\rfailedWithout\x12!\n" +
-	"\ferror_status\x18\x12 \x01(\rR\verrorStatusB\r\n" +
+	"\ferror_status\x18\x12 \x01(\rR\verrorStatus\x12-\n" +
+	"\x12integration_failed\x18\x13 \x01(\bR\x11integrationFailedB\r\n" +
 	"\v_quota_leftB\r\n" +
 	"\v_rate_limit\"\x13\n" +
 	"\x11GetTrafficRequest\"\xd9\x01\n" +

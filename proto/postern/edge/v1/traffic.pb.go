@@ -537,16 +537,17 @@ type RequestCount struct {
 	AuthorizerCached bool                   `protobuf:"varint,9,opt,name=authorizer_cached,json=authorizerCached,proto3" json:"authorizer_cached,omitempty"`
 	UsedBurst        bool                   `protobuf:"varint,10,opt,name=used_burst,json=usedBurst,proto3" json:"used_burst,omitempty"`
 	// The lowest value among the counted requests.
-	QuotaLeft     *int64   `protobuf:"varint,11,opt,name=quota_left,json=quotaLeft,proto3,oneof" json:"quota_left,omitempty"`
-	Stage         string   `protobuf:"bytes,12,opt,name=stage,proto3" json:"stage,omitempty"`
-	Canary        bool     `protobuf:"varint,13,opt,name=canary,proto3" json:"canary,omitempty"`
-	FromGate      bool     `protobuf:"varint,14,opt,name=from_gate,json=fromGate,proto3" json:"from_gate,omitempty"`
-	SelfContained bool     `protobuf:"varint,15,opt,name=self_contained,json=selfContained,proto3" json:"self_contained,omitempty"`
-	RateLimit     *float64 `protobuf:"fixed64,16,opt,name=rate_limit,json=rateLimit,proto3,oneof" json:"rate_limit,omitempty"`
-	FailedWithout string   `protobuf:"bytes,17,opt,name=failed_without,json=failedWithout,proto3" json:"failed_without,omitempty"`
-	ErrorStatus   uint32   `protobuf:"varint,18,opt,name=error_status,json=errorStatus,proto3" json:"error_status,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	QuotaLeft         *int64   `protobuf:"varint,11,opt,name=quota_left,json=quotaLeft,proto3,oneof" json:"quota_left,omitempty"`
+	Stage             string   `protobuf:"bytes,12,opt,name=stage,proto3" json:"stage,omitempty"`
+	Canary            bool     `protobuf:"varint,13,opt,name=canary,proto3" json:"canary,omitempty"`
+	FromGate          bool     `protobuf:"varint,14,opt,name=from_gate,json=fromGate,proto3" json:"from_gate,omitempty"`
+	SelfContained     bool     `protobuf:"varint,15,opt,name=self_contained,json=selfContained,proto3" json:"self_contained,omitempty"`
+	RateLimit         *float64 `protobuf:"fixed64,16,opt,name=rate_limit,json=rateLimit,proto3,oneof" json:"rate_limit,omitempty"`
+	FailedWithout     string   `protobuf:"bytes,17,opt,name=failed_without,json=failedWithout,proto3" json:"failed_without,omitempty"`
+	ErrorStatus       uint32   `protobuf:"varint,18,opt,name=error_status,json=errorStatus,proto3" json:"error_status,omitempty"`
+	IntegrationFailed bool     `protobuf:"varint,19,opt,name=integration_failed,json=integrationFailed,proto3" json:"integration_failed,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *RequestCount) Reset() {
@@ -705,6 +706,13 @@ func (x *RequestCount) GetErrorStatus() uint32 {
 	return 0
 }
 
+func (x *RequestCount) GetIntegrationFailed() bool {
+	if x != nil {
+		return x.IntegrationFailed
+	}
+	return false
+}
+
 var File_postern_edge_v1_traffic_proto protoreflect.FileDescriptor
 
 const file_postern_edge_v1_traffic_proto_rawDesc = "" +
@@ -746,7 +754,7 @@ const file_postern_edge_v1_traffic_proto_rawDesc = "" +
 	"\vRequestPage\x129\n" +
 	"\bposition\x18\x01 \x01(\v2\x1d.postern.edge.v1.FeedPositionR\bposition\x129\n" +
 	"\brequests\x18\x02 \x03(\v2\x1d.postern.edge.v1.RequestCountR\brequests\x12\x1c\n" +
-	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"\xdf\x04\n" +
+	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"\x8e\x05\n" +
 	"\fRequestCount\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12'\n" +
@@ -770,7 +778,8 @@ const file_postern_edge_v1_traffic_proto_rawDesc = "" +
 	"\n" +
 	"rate_limit\x18\x10 \x01(\x01H\x01R\trateLimit\x88\x01\x01\x12%\n" +
 	"\x0efailed_without\x18\x11 \x01(\tR\rfailedWithout\x12!\n" +
-	"\ferror_status\x18\x12 \x01(\rR\verrorStatusB\r\n" +
+	"\ferror_status\x18\x12 \x01(\rR\verrorStatus\x12-\n" +
+	"\x12integration_failed\x18\x13 \x01(\bR\x11integrationFailedB\r\n" +
 	"\v_quota_leftB\r\n" +
 	"\v_rate_limitB;Z9github.com/posternhq/postern/proto/postern/edge/v1;edgev1b\x06proto3"
 
