@@ -49,7 +49,7 @@ func describeHits(ended supervision.Held) string {
 
 func causeOfNoHits(f fault.Fault) string {
 	if f.Has(fault.Stops) && fault.PartsOf(f.On...) == fault.PartEdges {
-		return "no connection has led to it; to make the fault certain, apply it to all edges"
+		return "no connection has led to it; call an API or a load balancer during the fault, and let the fault name all edges"
 	}
 	return f.CauseOfNoHits()
 }
