@@ -74,6 +74,7 @@ resource "aws_api_gateway_rest_api_policy" "p" {
 		"the own account":          {module, []string{"execute-api:/*", location + "*"}, nil},
 		"one method of the API":    {module, []string{"execute-api:/*", ownAPI + "/GET/*"}, cli.ExitCouldNot},
 		"another API":              {module, []string{"execute-api:/*", strings.Replace(ownAPI, ".a.id", ".b.id", 1)}, cli.ExitCouldNot},
+		"another account":          {module, []string{"execute-api:/*", strings.Replace(ownAPI, "caller_identity", "other", 1)}, cli.ExitUnknown},
 		"another region":           {module, []string{"execute-api:/*", ownAPI, "{}", "{ provider = aws.west }"}, cli.ExitUnknown},
 	} {
 		changed := strings.NewReplacer(c.edits...).Replace(c.old)
