@@ -36,9 +36,12 @@ func TestOverlay(t *testing.T) {
 // chosen is the source file that is added to each package that has a fault.
 const chosen = `package %s
 
-import "os"
+import (
+	"os"
+	"time"
+)
 
-var mutant = os.Getenv("MUTANT")
+var mutant, processStart = os.Getenv("MUTANT"), time.Now()
 
 func mutated(name string) bool { return name == mutant }
 `
