@@ -81,10 +81,12 @@ func TestRunOnATemporaryCluster(t *testing.T) {
 			Resources:
 			  Vpc: {Type: AWS::EC2::VPC, Properties: {CidrBlock: 10.20.0.0/16, EnableDnsHostnames: true}}
 			  Net: {Type: AWS::EC2::Subnet, Properties: {VpcId: !Ref Vpc, CidrBlock: 10.20.1.0/24, Tags: [{Key: Name, Value: net}]}}
-			  Open: {Type: AWS::EC2::SecurityGroupIngress, Properties: {GroupId: !GetAtt Vpc.DefaultSecurityGroup, IpProtocol: -1, CidrIp: 0.0.0.0/0}}
+			  Open: {Type: AWS::EC2::SecurityGroupIngress,
+			    Properties: {GroupId: !GetAtt Vpc.DefaultSecurityGroup, IpProtocol: -1, CidrIp: 0.0.0.0/0}}
 			  Endpoint: {Type: AWS::EC2::VPCEndpoint, Properties: {VpcId: !Ref Vpc, VpcEndpointType: Interface, SubnetIds: [!Ref Net],
 			    ServiceName: com.amazonaws.us-west-2.execute-api, PrivateDnsEnabled: true}}
-			  Balancer: {Type: AWS::ElasticLoadBalancingV2::LoadBalancer, Properties: {Type: network, Scheme: internal, Subnets: [!Ref Net]}}
+			  Balancer: {Type: AWS::ElasticLoadBalancingV2::LoadBalancer,
+			    Properties: {Type: network, Scheme: internal, Subnets: [!Ref Net]}}
 			  Group: {Type: AWS::ElasticLoadBalancingV2::TargetGroup,
 			    Properties: {Name: orders, TargetType: ip, Protocol: TCP, Port: 80, VpcId: !Ref Vpc}}
 			  Listener: {Type: AWS::ElasticLoadBalancingV2::Listener, Properties: {LoadBalancerArn: !Ref Balancer, Port: 80, Protocol: TCP,
@@ -92,8 +94,9 @@ func TestRunOnATemporaryCluster(t *testing.T) {
 			  Link: {Type: AWS::ApiGateway::VpcLink, Properties: {Name: link, TargetArns: [!Ref Balancer]}}
 			  Api: {Type: AWS::ApiGateway::RestApi, Properties: {Name: shop, EndpointConfiguration: {Types: [PRIVATE]},
 			    Policy: {Statement: {Effect: Allow, Principal: "*", Action: "*", Resource: "*"}}}}
-			  Get: {Type: AWS::ApiGateway::Method, Properties: {RestApiId: !Ref Api, ResourceId: !GetAtt Api.RootResourceId, HttpMethod: GET,
-			    AuthorizationType: NONE, Integration: {Type: HTTP_PROXY, IntegrationHttpMethod: GET, Uri: "http://orders.test/",
+			  Get: {Type: AWS::ApiGateway::Method, Properties: {RestApiId: !Ref Api, ResourceId: !GetAtt Api.RootResourceId,
+			    HttpMethod: GET, AuthorizationType: NONE,
+			    Integration: {Type: HTTP_PROXY, IntegrationHttpMethod: GET, Uri: "http://orders.test/",
 			    ConnectionType: VPC_LINK, ConnectionId: !Ref Link}}}
 			  Deployment: {Type: AWS::ApiGateway::Deployment, DependsOn: Get, Properties: {RestApiId: !Ref Api, StageName: v1}}
 			END

@@ -111,7 +111,8 @@ var networkID = pattern.Lazy(`^(vpc|vpce|subnet|sg)-[0-9a-f]+\b`)
 func (t template) adviceOnNetwork() string {
 	for _, p := range t.parameters {
 		if networkID().MatchString(p.GetParameterValue()) {
-			return fmt.Sprintf("\nIf %s names a resource of your real account, load a copy of that network with --existing.", p.GetParameterKey())
+			return fmt.Sprintf("\nIf %s names a resource of your real account, load a copy of that network with --existing.",
+				p.GetParameterKey())
 		}
 	}
 	return ""

@@ -60,6 +60,7 @@ resource "aws_api_gateway_rest_api_policy" "p" {
 }`
 	const location = "arn:aws:execute-api:${data.aws_region.own.region}:${data.aws_caller_identity.own.account_id}:"
 	const ownAPI = location + "${aws_api_gateway_rest_api.a.id}/*"
+	foreignAPI := strings.Replace(ownAPI, "caller_identity", "other", 1)
 	for name, c := range map[string]struct {
 		old   string
 		edits []string
@@ -74,7 +75,7 @@ resource "aws_api_gateway_rest_api_policy" "p" {
 		"the own account":          {module, []string{"execute-api:/*", location + "*"}, nil},
 		"one method of the API":    {module, []string{"execute-api:/*", ownAPI + "/GET/*"}, cli.ExitCouldNot},
 		"another API":              {module, []string{"execute-api:/*", strings.Replace(ownAPI, ".a.id", ".b.id", 1)}, cli.ExitCouldNot},
-		"another account":          {module, []string{"execute-api:/*", strings.Replace(ownAPI, "caller_identity", "other", 1)}, cli.ExitUnknown},
+		"another account":          {module, []string{"execute-api:/*", foreignAPI}, cli.ExitUnknown},
 		"another region":           {module, []string{"execute-api:/*", ownAPI, "{}", "{ provider = aws.west }"}, cli.ExitUnknown},
 	} {
 		changed := strings.NewReplacer(c.edits...).Replace(c.old)
