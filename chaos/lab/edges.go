@@ -3,7 +3,6 @@ package lab
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc/credentials/insecure"
@@ -11,6 +10,7 @@ import (
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/load"
 	"github.com/posternhq/postern/deploy/processes"
+	"github.com/posternhq/postern/internal/aws/servicehost"
 	"github.com/posternhq/postern/internal/channel"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
 )
@@ -78,7 +78,7 @@ func (l *Lab) recordUnservedEndpoints(ctx context.Context) error {
 		return err
 	}
 	for _, e := range endpoints.GetVpcEndpoints() {
-		if !strings.HasSuffix(e.GetServiceName(), ".execute-api") || len(e.GetNetworkInterfaceIds()) == 0 {
+		if !servicehost.ServesAPIs(e.GetServiceName()) || len(e.GetNetworkInterfaceIds()) == 0 {
 			continue
 		}
 		subnets, err := ec2.DescribeSubnets(ctx, &ec2v1.DescribeSubnetsRequest{SubnetIds: e.GetSubnetIds()})

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/posternhq/postern/internal/aws/servicehost"
 	"github.com/posternhq/postern/internal/file/document"
 )
 
@@ -159,7 +160,7 @@ func hasEndpoints(configuration *document.Value) bool {
 func findInEndpoints(all []*document.Value) (Policy, error) {
 	chosen := slices.DeleteFunc(slices.Clone(all), func(endpoint *document.Value) bool {
 		service := endpoint.Get("ServiceName")
-		return len(all) > 1 && service != nil && !strings.HasSuffix(service.Text, ".execute-api")
+		return len(all) > 1 && service != nil && !servicehost.ServesAPIs(service.Text)
 	})
 	switch {
 	case len(chosen) != 1:

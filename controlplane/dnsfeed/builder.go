@@ -27,8 +27,6 @@ const (
 	settingsName = "settings"
 	changePrefix = "change/"
 	vpcPrefix    = "vpc/"
-	// endpointService is the suffix of API Gateway's VPC endpoint service name.
-	endpointService = ".execute-api"
 	// zoneTTL is the TTL, in seconds, of the records in a VPC endpoint's private zone. DNS servers may
 	// lower it according to their profile.
 	zoneTTL = 60

@@ -8,6 +8,7 @@ import (
 	"github.com/posternhq/postern/controlplane/snapshot"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/aws/partition"
+	"github.com/posternhq/postern/internal/aws/servicehost"
 	dnsv1 "github.com/posternhq/postern/proto/postern/dns/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -107,7 +108,7 @@ func (b *Builder) vpc(v *state.View, r *statev1.Record) *dnsv1.Vpc {
 func privateZone(v *state.View, k state.Key, zoneID string) *dnsv1.PrivateZone {
 	e := v.Get(k).GetVpcEndpoint()
 	if e.GetDeletedAt() != 0 || !e.GetEndpoint().GetPrivateDnsEnabled() ||
-		!strings.HasSuffix(e.GetEndpoint().GetServiceName(), endpointService) {
+		!servicehost.ServesAPIs(e.GetEndpoint().GetServiceName()) {
 		return nil
 	}
 	z := &dnsv1.PrivateZone{

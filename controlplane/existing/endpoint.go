@@ -8,6 +8,7 @@ import (
 	"github.com/posternhq/postern/controlplane/apierr"
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/internal/aws/placeholder"
+	"github.com/posternhq/postern/internal/aws/servicehost"
 	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/pattern"
 	"github.com/posternhq/postern/internal/vpc/topology"
@@ -43,7 +44,7 @@ func (d *endpoint) endpointType() string {
 	return gatewayType
 }
 
-func (d *endpoint) servesAPIs() bool { return strings.HasSuffix(d.ServiceName, ".execute-api") }
+func (d *endpoint) servesAPIs() bool { return servicehost.ServesAPIs(d.ServiceName) }
 
 func (d *endpoint) create(l *loader, it *item) error {
 	if !slices.Contains([]string{"", "available", "pending"}, strings.ToLower(d.State)) {

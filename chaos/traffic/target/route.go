@@ -13,6 +13,7 @@ import (
 	"github.com/posternhq/postern/chaos/history"
 	"github.com/posternhq/postern/chaos/traffic"
 	"github.com/posternhq/postern/internal/aws/partition"
+	"github.com/posternhq/postern/internal/aws/servicehost"
 	"github.com/posternhq/postern/internal/display/wording"
 	"github.com/posternhq/postern/internal/netx"
 	"github.com/posternhq/postern/internal/netx/localhost"
@@ -122,7 +123,7 @@ func apiEndpoints(ctx context.Context, ec2 ec2v1.EC2Client) ([]*ec2v1.VpcEndpoin
 		return nil, err
 	}
 	return slices.DeleteFunc(all.GetVpcEndpoints(), func(e *ec2v1.VpcEndpoint) bool {
-		return !strings.HasSuffix(e.GetServiceName(), ".execute-api") || len(e.GetNetworkInterfaceIds()) == 0
+		return !servicehost.ServesAPIs(e.GetServiceName()) || len(e.GetNetworkInterfaceIds()) == 0
 	}), nil
 }
 

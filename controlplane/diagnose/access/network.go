@@ -13,6 +13,7 @@ import (
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/service/dnschange"
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
+	"github.com/posternhq/postern/internal/aws/servicehost"
 	"github.com/posternhq/postern/internal/vpc/hopkind"
 	adminv1 "github.com/posternhq/postern/proto/postern/admin/v1"
 	ec2v1 "github.com/posternhq/postern/proto/postern/ec2/v1"
@@ -71,7 +72,7 @@ func newNetwork(s *Survey) *network {
 		for _, id := range e.GetNetworkInterfaceIds() {
 			e.interfaces = append(e.interfaces, interfaces[id])
 		}
-		if strings.HasSuffix(e.GetServiceName(), ".execute-api") && len(e.interfaces) > 0 {
+		if servicehost.ServesAPIs(e.GetServiceName()) && len(e.interfaces) > 0 {
 			n.endpoints = append(n.endpoints, e)
 		}
 	}

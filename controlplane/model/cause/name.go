@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/posternhq/postern/dataplane/route"
+	"github.com/posternhq/postern/internal/aws/servicehost"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -89,7 +90,7 @@ func (f Finder) apiName(host route.Host, name, vpc string) []string {
 	without := ""
 	for e := range f.View.List(statev1.Type_TYPE_VPC_ENDPOINT, r.GetKey().GetAccount(), host.Region, "") {
 		endpoint := e.GetVpcEndpoint().GetEndpoint()
-		if endpoint.GetVpcId() != vpc || e.GetVpcEndpoint().GetDeletedAt() != 0 || !strings.HasSuffix(endpoint.GetServiceName(), ".execute-api") {
+		if endpoint.GetVpcId() != vpc || e.GetVpcEndpoint().GetDeletedAt() != 0 || !servicehost.ServesAPIs(endpoint.GetServiceName()) {
 			continue
 		}
 		if endpoint.GetPrivateDnsEnabled() {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/posternhq/postern/controlplane/model/reach"
 	"github.com/posternhq/postern/controlplane/state"
+	"github.com/posternhq/postern/internal/aws/servicehost"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
 
@@ -30,7 +31,7 @@ func egressRules(v *state.View, within scope) []Finding {
 	var found []Finding
 	for r := range v.All(statev1.Type_TYPE_VPC_ENDPOINT) {
 		e := r.GetVpcEndpoint().GetEndpoint()
-		if r.GetVpcEndpoint().GetDeletedAt() != 0 || !strings.HasSuffix(e.GetServiceName(), ".execute-api") {
+		if r.GetVpcEndpoint().GetDeletedAt() != 0 || !servicehost.ServesAPIs(e.GetServiceName()) {
 			continue
 		}
 		for _, id := range e.GetNetworkInterfaceIds() {

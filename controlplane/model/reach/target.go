@@ -6,11 +6,11 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/posternhq/postern/controlplane/model/balancing"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/aws/loadbalancer"
+	"github.com/posternhq/postern/internal/aws/servicehost"
 	"github.com/posternhq/postern/internal/vpc/topology"
 	edgev1 "github.com/posternhq/postern/proto/postern/edge/v1"
 	hopv1 "github.com/posternhq/postern/proto/postern/hop/v1"
@@ -199,7 +199,7 @@ func apiEndpointOf(v *state.View, eni string) string {
 	return state.Memoize(v, key(eni), func(v *state.View) string {
 		owners := v.Where(statev1.Type_TYPE_VPC_ENDPOINT, func(r *statev1.Record) bool {
 			e := r.GetVpcEndpoint().GetEndpoint()
-			return slices.Contains(e.GetNetworkInterfaceIds(), eni) && strings.HasSuffix(e.GetServiceName(), ".execute-api")
+			return slices.Contains(e.GetNetworkInterfaceIds(), eni) && servicehost.ServesAPIs(e.GetServiceName())
 		})
 		if len(owners) == 0 {
 			return ""

@@ -7,6 +7,7 @@ import (
 	"github.com/posternhq/postern/controlplane/service"
 	"github.com/posternhq/postern/controlplane/state"
 	"github.com/posternhq/postern/internal/aws/partition"
+	"github.com/posternhq/postern/internal/aws/servicehost"
 	apigatewayv1 "github.com/posternhq/postern/proto/postern/apigateway/v1"
 	statev1 "github.com/posternhq/postern/proto/postern/state/v1"
 )
@@ -89,7 +90,7 @@ func EndpointLives(e *statev1.VpcEndpoint) bool {
 // ServesAPIs reports whether an endpoint is live and belongs to the execute-api service. Other endpoints
 // have no DNS names.
 func ServesAPIs(e *statev1.VpcEndpoint) bool {
-	return EndpointLives(e) && strings.HasSuffix(e.GetEndpoint().GetServiceName(), ".execute-api")
+	return EndpointLives(e) && servicehost.ServesAPIs(e.GetEndpoint().GetServiceName())
 }
 
 // AddressesOf returns the addresses of an endpoint's interfaces.

@@ -111,6 +111,12 @@ var privatePrefixes = map[string]string{
 	"kinesis-streams":           "kinesis",
 }
 
+// ServesAPIs reports whether an endpoint service, such as com.amazonaws.us-west-2.execute-api, is API Gateway's. Edges serve only
+// the endpoints for that service.
+func ServesAPIs(endpointService string) bool {
+	return strings.HasSuffix(endpointService, ".execute-api")
+}
+
 // PrivateDomain returns the private DNS name of one of AWS's endpoint services, such as api.ecr.us-west-2.amazonaws.com
 // for com.amazonaws.us-west-2.ecr.api.
 func PrivateDomain(endpointService, region string) string {
