@@ -60,7 +60,11 @@ resource "aws_api_gateway_rest_api_policy" "p" {
 }`
 	const location = "arn:aws:execute-api:${data.aws_region.own.region}:${data.aws_caller_identity.own.account_id}:"
 	const ownAPI = location + "${aws_api_gateway_rest_api.a.id}/*"
-	foreignAPI := strings.Replace(ownAPI, "caller_identity", "other", 1)
+	// toARN returns the edit that replaces the Resource with a variation of the API's own ARN.
+	toARN := func(part, replacement string) []string {
+		return []string{"execute-api:/*", strings.Replace(ownAPI, part, replacement, 1)}
+	}
+	secondRegion := strings.Replace(ownAPI, "aws_region.own", "aws_region.second", 1)
 	for name, c := range map[string]struct {
 		old   string
 		edits []string
@@ -74,8 +78,15 @@ resource "aws_api_gateway_rest_api_policy" "p" {
 		"the own ARN":              {module, []string{"execute-api:/*", ownAPI}, nil},
 		"the own account":          {module, []string{"execute-api:/*", location + "*"}, nil},
 		"one method of the API":    {module, []string{"execute-api:/*", ownAPI + "/GET/*"}, cli.ExitCouldNot},
-		"another API":              {module, []string{"execute-api:/*", strings.Replace(ownAPI, ".a.id", ".b.id", 1)}, cli.ExitCouldNot},
-		"another account":          {module, []string{"execute-api:/*", foreignAPI}, cli.ExitUnknown},
+		"another API":              {module, toARN(".a.id", ".b.id"), cli.ExitCouldNot},
+		"another account":          {module, toARN("caller_identity", "other"), cli.ExitUnknown},
+		"the caller's user ID":     {module, toARN("account_id", "user_id"), cli.ExitUnknown},
+		"the own partition":        {module, toARN(":aws:", ":${data.aws_partition.own.partition}:"), nil},
+		"another partition":        {module, toARN(":aws:", ":aws-cn:"), cli.ExitUnknown},
+		"a variable partition":     {module, toARN(":aws:", ":${var.partition}:"), cli.ExitUnknown},
+		"the region's name":        {module, toARN("own.region", "own.name"), nil},
+		"the region's description": {module, toARN("own.region", "own.description"), cli.ExitUnknown},
+		"two sources of a region":  {module, []string{`"execute-api:/*"`, `["` + ownAPI + `", "` + secondRegion + `"]`}, nil},
 		"another region":           {module, []string{"execute-api:/*", ownAPI, "{}", "{ provider = aws.west }"}, cli.ExitUnknown},
 	} {
 		changed := strings.NewReplacer(c.edits...).Replace(c.old)
