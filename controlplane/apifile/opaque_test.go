@@ -66,3 +66,12 @@ func TestValuesOfVar(t *testing.T) {
 		t.Errorf("got the unused values %q", values.Unused())
 	}
 }
+
+func TestOwnLocationNeedsValuesWithoutOpaqueConstants(t *testing.T) {
+	const module = `resource "aws_api_gateway_rest_api" "a" { policy = jsonencode({Statement = {
+  Resource = "arn:aws:execute-api:${data.aws_region.own.name}:${data.aws_caller_identity.own.account_id}:*"}}) }`
+	found, err := FindIn([]byte(module), Outside{})
+	if got := found.Placeholders(); err != nil || len(got) != 2 {
+		t.Errorf("got the placeholders %v, want the region and the account: %v", got, err)
+	}
+}
