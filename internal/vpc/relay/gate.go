@@ -15,7 +15,8 @@ type Gate struct {
 	// OnHold, if set, is called whenever the gate begins to hold bytes back.
 	OnHold func()
 
-	waiting atomic.Int32
+	// waiting is the number of bytes that are held back.
+	waiting atomic.Int64
 	mu      sync.Mutex
 	// opened is nil while the gate is open, and is closed when the gate opens.
 	opened chan struct{}
@@ -38,16 +39,20 @@ func (g *Gate) Set(shut bool) {
 func (g *Gate) IsHolding() bool { return g.waiting.Load() > 0 }
 
 // Wait waits until the gate is open. It gives up when ctx ends, or after outage.Silence.
-func (g *Gate) Wait(ctx context.Context) error {
+func (g *Gate) Wait(ctx context.Context) error { return g.wait(ctx, 0) }
+
+// wait is Wait for a number of bytes. The end of a connection has none, and is not reported: either side may close an
+// idle connection that nobody needs.
+func (g *Gate) wait(ctx context.Context, size int) error {
 	g.mu.Lock()
 	opened := g.opened
 	g.mu.Unlock()
 	if opened == nil {
 		return nil
 	}
-	g.waiting.Add(1)
-	defer g.waiting.Add(-1)
-	if g.OnHold != nil {
+	g.waiting.Add(int64(size))
+	defer g.waiting.Add(-int64(size))
+	if size > 0 && g.OnHold != nil {
 		g.OnHold()
 	}
 	ctx, cancel := context.WithTimeout(ctx, outage.Silence)
@@ -67,19 +72,19 @@ func (g *Gate) Guard(conn net.Conn, onWrite func([]byte), onClose func()) net.Co
 	if onClose != nil {
 		context.AfterFunc(ctx, onClose)
 	}
-	return &guardedConn{Conn: conn, wait: func() error { return g.Wait(ctx) }, stopWaiting: cancel, onWrite: onWrite}
+	return &guardedConn{Conn: conn, wait: func(size int) error { return g.wait(ctx, size) }, stopWaiting: cancel, onWrite: onWrite}
 }
 
 type guardedConn struct {
 	net.Conn
-	wait        func() error
+	wait        func(size int) error
 	stopWaiting func()
 	onWrite     func([]byte)
 }
 
 func (c *guardedConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	if gaveUp := c.wait(); gaveUp != nil {
+	if gaveUp := c.wait(n); gaveUp != nil {
 		return 0, gaveUp
 	}
 	return n, err
@@ -89,7 +94,7 @@ func (c *guardedConn) Write(p []byte) (int, error) {
 	if c.onWrite != nil {
 		c.onWrite(p)
 	}
-	if err := c.wait(); err != nil {
+	if err := c.wait(len(p)); err != nil {
 		return 0, err
 	}
 	return c.Conn.Write(p)
@@ -97,7 +102,7 @@ func (c *guardedConn) Write(p []byte) (int, error) {
 
 // CloseWrite half-closes the connection, which Both needs.
 func (c *guardedConn) CloseWrite() error {
-	if err := c.wait(); err != nil {
+	if err := c.wait(0); err != nil {
 		return err
 	}
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
