@@ -53,11 +53,18 @@ func (w *Witness) AddCall(vpc, endpoint string) {
 
 // Start collects the traffic from now on, until stop is called.
 func (w *Witness) Start(ctx context.Context) (stop func()) {
-	w.mu.Lock()
-	now := time.Now()
-	w.app.calls = callRecord{began: now, readAt: now}
-	w.mu.Unlock()
-	w.locked(ctx, w.readTraffic)
+	began := time.Now()
+	var hasCalls bool
+	readAnew := func(ctx context.Context) {
+		w.app.calls = callRecord{began: began, readAt: began}
+		w.readTraffic(ctx)
+		hasCalls = len(w.app.calls.calls) > 0
+	}
+	w.locked(ctx, readAnew)
+	// A connection that an earlier test has just closed is listed as open until its program reports again.
+	if hasCalls && sched.Sleep(ctx, 2*witnessInterval) {
+		w.locked(ctx, readAnew)
+	}
 	return repeatInBackground(ctx, func(ctx context.Context) { w.locked(ctx, w.readTraffic) })
 }
 

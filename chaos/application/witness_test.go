@@ -78,6 +78,37 @@ func TestWitness(t *testing.T) {
 	}
 }
 
+// closingAdmin is a cluster that lists an earlier connection as open until a time.
+type closingAdmin struct {
+	tracingAdmin
+	until time.Time
+}
+
+func (a *closingAdmin) ListFlows(context.Context, *adminv1.ListFlowsRequest, ...grpc.CallOption) (*adminv1.ListFlowsResponse, error) {
+	f := &adminv1.Flow{Kind: adminv1.FlowKind_FLOW_KIND_CONNECTION, Client: "vpc-1", Name: "shop.example", Port: 443, UsedMsAgo: 60_000}
+	if time.Now().Before(a.until) {
+		f.Open = 1
+	}
+	return &adminv1.ListFlowsResponse{Flows: []*adminv1.Flow{f}}, nil
+}
+
+func TestEarlierConnectionCountsOnlyIfItStaysOpen(t *testing.T) {
+	lostZone, _ := fault.Parse("zone us-west-2a down")
+	for listed, want := range map[time.Duration]bool{0: false, witnessInterval: false, time.Hour: true} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			w := NewWitness(&closingAdmin{until: began.Add(listed)})
+			defer w.Start(t.Context())()
+			if hasWaited := time.Since(began) > 0; hasWaited != (listed > 0) {
+				t.Errorf("listed as open for %v: the start has waited: %t", listed, hasWaited)
+			}
+			if got := w.Follow(t.Context(), lostZone)(); got != want {
+				t.Errorf("listed as open for %v: the outage has met the traffic: %t", listed, got)
+			}
+		})
+	}
+}
+
 func TestWhichTrafficLeadsToAServer(t *testing.T) {
 	servers := []*statev1.Server{{Name: "orders.internal", Address: "10.0.0.5"}}
 	behind := func(kind adminv1.DependencyKind) *adminv1.Survey {
